@@ -6,8 +6,6 @@ import numpy as np
 
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["average", "where_observed"]
-
 
 def where_observed(mean: FloatArray, count: FloatArray | IntArray) -> FloatArray:
     """Return the means (K, B) of the arms whose count is positive, and NaN for the others."""

@@ -19,8 +19,6 @@ from bandits.errors import BadParameter
 from bandits.numerics.kernels import HUGE, exp, inline, kernel, log
 from bandits.protocol import FloatArray, Problem
 
-__all__ = ["ExponentialFamily", "family_evidence", "family_indices", "find_family"]
-
 _TINY = 1e-120  # stands for a mean of 0
 
 

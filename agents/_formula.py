@@ -49,8 +49,6 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from ._index import IndexPolicy, Tie, add_reward
 from ._rewards import need_unit_interval, reward_scale, warn_of_unknown_scale
 
-__all__ = ["FormulaPolicy", "index_policy"]
-
 Formula = Callable[..., float]
 Record = tuple[FloatArray, FloatArray, FloatArray, FloatArray]  # the first four of `FORMULA_INPUTS`, each (K, B)
 

@@ -16,8 +16,6 @@ from __future__ import annotations
 from bandits.numerics.kernels import HUGE, exp, inline, log
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["compute_expected_excess", "compute_knowledge_gradient", "compute_log_expected_excess"]
-
 
 @inline
 def compute_expected_excess(c: float) -> float:

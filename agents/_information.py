@@ -31,8 +31,6 @@ import numpy as np
 from bandits.numerics.kernels import exp, inline, kernel, log
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["CELLS", "REACH", "choose_by_ids", "compute_spread", "draw_from_best_mixture", "weigh_best"]
-
 CELLS = 60  # grid cells over the possible values of the largest mean
 CELLS_BELOW = 20  # further cells for each arm's posterior below that range
 REACH = 6.0  # posteriors are cut off at this many standard deviations, where the tail is 1e-9

@@ -24,8 +24,6 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from ._families import family_evidence, find_family
 from ._rewards import noise_or_unit_interval
 
-__all__ = ["Evidence", "log_above", "negative_entropy", "safe_log"]
-
 
 @inline
 def safe_log(x: float) -> float:

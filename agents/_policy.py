@@ -17,8 +17,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.text.docstrings import inherit_descriptions, list_keyword_parameters
 
-__all__ = ["Family", "ScorePolicy", "Tie", "leave_out"]
-
 Tie = Literal["first", "random"]
 
 _UNWRITTEN = -3.0 * HUGE  # no formula gives this index

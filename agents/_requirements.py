@@ -5,8 +5,6 @@ from __future__ import annotations
 from bandits.errors import UnsupportedProblem
 from bandits.protocol import Context, Problem
 
-__all__ = ["require_context", "require_horizon", "require_scalar_context"]
-
 
 def require_horizon(problem: Problem, purpose: str, remedy: str) -> int:
     """Return the horizon T, which the agent needs for a purpose, such as "to choose the window".

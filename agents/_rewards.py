@@ -16,18 +16,6 @@ from bandits.errors import NeedsUnitRewards, UnsupportedProblem
 from bandits.protocol import BoolArray, FloatArray, Problem
 from bandits.text.recommendations import recommend
 
-__all__ = [
-    "NoiseLevel",
-    "build_reward_error",
-    "need_unit_interval",
-    "noise_or_unit_interval",
-    "noise_scale",
-    "reward_interval",
-    "reward_scale",
-    "twice_sub_gaussian",
-    "warn_of_unknown_scale",
-]
-
 
 def build_reward_error(problem: Problem, needs: str, remedy: str = "") -> UnsupportedProblem:
     """Build the error for rewards that an agent cannot handle, with a remedy and the names of suitable agents."""

@@ -39,8 +39,6 @@ from bandits.protocol import FloatArray, IntArray, Problem
 
 from ._policy import leave_out
 
-__all__ = ["NEVER_WINS", "BetaRace", "log_beta"]
-
 NEVER_WINS = (1.0, 2.0, -1.0, HUGE)  # a, b, mean and log B(a, b) of a variable that never leads, and has a reach of 0
 
 

@@ -8,8 +8,6 @@ from typing import Any, ClassVar
 from bandits.io.tables.files import add_digest
 from bandits.protocol import Bound, FloatArray
 
-__all__ = ["BaseEnvironment", "FromTable"]
-
 
 class BaseEnvironment:
     """An environment without a context, and without a known lower bound of the form ``constant * log(t)``."""

@@ -16,8 +16,6 @@ from bandits.io.tables.identifiers import is_identifier
 from bandits.io.tables.revisions import REVISED, is_former
 from bandits.io.tables.sparse_files import read_labelled
 
-__all__ = ["add_identifier_digest", "has_default_features", "list_former_features"]
-
 
 def has_default_features(parameters: Mapping[str, Any]) -> bool:
     """Return whether a table is played without named features: only then do releases differ."""

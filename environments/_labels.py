@@ -14,8 +14,6 @@ from bandits.labels.record import get_record, keep_record
 from bandits.numerics.streams import Streams
 from bandits.simulation.specs import Spec
 
-__all__ = ["Axes", "align_parameters", "find_arm_labels", "get_axes", "resolve_labels"]
-
 
 class Axes(dict[str, str]):
     """The shapes of an environment's parameters that may have labels, in the notation of `bandits.labels.axes`.

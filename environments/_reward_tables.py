@@ -20,8 +20,6 @@ from bandits.labels.matching import Labels, to_distinct_labels, to_names
 from bandits.protocol import FloatArray
 from bandits.text.wording import shorten_text
 
-__all__ = ["choose_reward_range", "read_reward_columns", "resolve_reward_table", "validate_interval"]
-
 
 def resolve_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Fill in the digest of ``data``. The index of a data frame, such as the users of a pivot table, is no arm."""

@@ -18,8 +18,6 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from .._requirements import require_horizon
 from .._rewards import need_unit_interval
 
-__all__ = ["DrawnArm", "LossEstimator", "default_rate", "draw", "exponential_weights", "least_loss"]
-
 
 @kernel
 def least_loss(loss_sum: FloatArray) -> FloatArray:

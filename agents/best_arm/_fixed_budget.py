@@ -17,8 +17,6 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from .._rewards import noise_or_unit_interval
 from ._identify import Identifier
 
-__all__ = ["FixedBudget", "sample_budget"]
-
 
 def sample_budget(problem: Problem, budget: int | None) -> int:
     """Return the budget that was given, or else the horizon.

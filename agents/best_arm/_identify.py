@@ -19,18 +19,6 @@ from .._index import update_means
 from .._policy import Family
 from .._rewards import noise_or_unit_interval
 
-__all__ = [
-    "FixedConfidence",
-    "Identifier",
-    "Threshold",
-    "check_delta",
-    "count_samples",
-    "evidence_between",
-    "evidence_needed",
-    "find_leader",
-    "practical_evidence",
-]
-
 Threshold = Literal["practical", "proved"]
 
 

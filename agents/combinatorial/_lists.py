@@ -12,8 +12,6 @@ from bandits.text.recommendations import recommend
 from .._index import update_means
 from .._rewards import need_unit_interval
 
-__all__ = ["AWAY", "ListPolicy"]
-
 AWAY = -1e300  # the value of a sleeping arm: worse than any sum of other values
 
 

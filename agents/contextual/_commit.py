@@ -14,8 +14,6 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from .._estimates import average
 from .._requirements import require_context
 
-__all__ = ["QueryAndCommit", "get_largest_noise", "require_fixed_features"]
-
 
 def require_fixed_features(problem: Problem) -> FloatArray:
     """Return the features of the arms, shape (K, d), if all replications share the features and no norm exceeds 1.

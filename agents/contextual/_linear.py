@@ -28,15 +28,6 @@ from ._bulk import FIRST_LANE, BulkPolicy
 from ._regression.packed import take
 from ._regression.ridge import Posterior, Ridge
 
-__all__ = [
-    "LinearPolicy",
-    "as_arm_features",
-    "choose_prior",
-    "resolve_feature_norm",
-    "resolve_models",
-    "resolve_parameter_norm",
-]
-
 _FLAT_PRIOR_FACTOR = 1e-6  # share of the usual ridge where means can be of any size
 
 

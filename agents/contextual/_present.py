@@ -9,8 +9,6 @@ import numpy as np
 from bandits.numerics.kernels import kernel
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-__all__ = ["MANY_ARMS", "score_present_arms"]
-
 MANY_ARMS = 128  # fewer arms are scored in about the time that it takes to list them
 
 

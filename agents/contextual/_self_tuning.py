@@ -26,8 +26,6 @@ from ._regression.packed import take
 from ._regression.ridge import Posterior, Ridge
 from ._regression.standardised import FADING, FLAT, POOLING, FeatureScales, Moments, Prior, observe
 
-__all__ = ["Rule", "SelfTuning", "SelfTuningUCB", "lacks_rewards"]
-
 
 class Rule(NamedTuple):
     """The constants of pooling and exploration.

@@ -12,8 +12,6 @@ from bandits.numerics.kernels import inline, kernel, lane_of, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-__all__ = ["Duellist", "bound_win_rate", "compute_evidence", "count_duel"]
-
 
 @inline
 def count_duel(wins: FloatArray, i: int, j: int, b: int, reward: float) -> None:

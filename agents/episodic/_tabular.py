@@ -16,8 +16,6 @@ from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
 from .._rewards import reward_interval
 
-__all__ = ["Planner", "find_state", "plan_ahead", "require_episodes", "require_finite_states"]
-
 
 def require_episodes(problem: Problem) -> tuple[Context, int]:
     """Return the description of the states, and the rounds of an episode.

@@ -24,8 +24,6 @@ from .._estimates import average
 from .._requirements import require_horizon
 from .._rewards import reward_interval
 
-__all__ = ["BudgetPolicy"]
-
 
 class BudgetPolicy:
     """Records each arm's rewards and costs. The last arm is the null arm: it skips the round, and is not learnt.

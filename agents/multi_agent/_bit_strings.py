@@ -12,8 +12,6 @@ from numpy.typing import NDArray
 
 from bandits.numerics.kernels import inline, lean_kernel, unsigned
 
-__all__ = ["Bytes", "gamma_length", "read", "read_gamma", "read_statistics", "write", "write_gamma", "write_statistics"]
-
 Bytes = NDArray[np.uint8]
 
 _STEPS = 8.0  # quantisation steps of a Gaussian sum per standard error

@@ -29,8 +29,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 from ._evidence import Prior, arm_evidence, build_prior, fit_moments
 from ._records import Table, Tables, get_table
 
-__all__ = ["MAX_ODDS", "Learner", "borrow_all"]
-
 MAX_ODDS = 1e100  # so that odds stay finite
 _EVIDENCE_CLIP = 4.0  # most evidence, in nats, that one arm gives against a learner
 _CONTEST_MARGIN = 2.0  # evidence beyond ln G that makes an arm contested

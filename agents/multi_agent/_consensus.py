@@ -26,8 +26,6 @@ from .._policy import Family
 from ._noise import ArmNoise
 from ._population import require_field, reward_width
 
-__all__ = ["Consensus", "add_rewards"]
-
 
 @kernel
 def add_rewards(statistics: FloatArray, action: IntArray, reward: FloatArray) -> None:

@@ -20,20 +20,6 @@ from bandits.numerics.binomials import log_gamma
 from bandits.numerics.kernels import exp, inline, kernel, lean_kernel, log, unsigned
 from bandits.protocol import FloatArray
 
-__all__ = [
-    "Prior",
-    "add_arm_evidence",
-    "arm_evidence",
-    "beta_strength",
-    "build_prior",
-    "compute_log_beta",
-    "evidence",
-    "fit_moments",
-    "get_log_gammas",
-    "likelihood_ratio",
-    "look_up_log_beta",
-]
-
 _TABULATED = 128  # log-gamma values are looked up for fewer pulls than this
 _WHOLE_NUMBERS = 2**18  # entries of `get_log_gammas`: 2 MB
 

@@ -21,8 +21,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
 from ._phases import Phased
 
-__all__ = ["GosineBase"]
-
 
 class Slots(NamedTuple):
     """Contents of the active sets' slots, each (N, A, B): ``before`` is the pulls at the start of the phase."""

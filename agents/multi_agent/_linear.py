@@ -21,8 +21,6 @@ from .._policy import Family
 from .._rewards import reward_scale
 from ._population import require_field
 
-__all__ = ["LinearLearners", "add_to_model", "add_to_statistic", "fit_model"]
-
 
 @kernel
 def add_to_statistic(statistic: FloatArray, arm: int, x: FloatArray, reward: float) -> None:

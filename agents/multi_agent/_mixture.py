@@ -28,8 +28,6 @@ from ..stochastic.thompson_gaussian import choose
 from ._clusters import MAX_ODDS
 from ._evidence import get_log_gammas, likelihood_ratio, look_up_log_beta
 
-__all__ = ["MixtureThompson"]
-
 _MIN_SD = 1e-9  # replaces a noise level of 0, by which rewards could not be divided
 
 

@@ -6,8 +6,6 @@ import numpy as np
 
 from bandits.protocol import FloatArray, Problem
 
-__all__ = ["ArmNoise"]
-
 _MIN_RATIO = 1e-6  # so that an arm without noise has a finite precision
 
 

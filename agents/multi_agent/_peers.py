@@ -7,8 +7,6 @@ from bandits.network import Design, Network
 from bandits.network.edges import edges_to_peers
 from bandits.protocol import IntArray
 
-__all__ = ["form_peer_groups"]
-
 
 def form_peer_groups(design: Design, network: Network, r: int) -> tuple[IntArray, list[str]]:
     """Return the members of each learner's group, (N, at most r), and warnings of small groups and extra links."""

@@ -30,9 +30,6 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from ._population import ActiveArms, communicate_when_due, require_field
 from ._sticky import Sticky, build_active_sets, compute_sticky_sizes, miss_probability
 
-__all__ = ["Phased", "phase_end"]
-
-
 NEVER = 2**40  # later than the last round of any horizon
 
 

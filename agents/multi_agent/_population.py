@@ -30,18 +30,6 @@ from .._policy import Family
 from ..stochastic.ucb1 import get_root_table
 from ._noise import ArmNoise
 
-__all__ = [
-    "ActiveArms",
-    "bonus_factor",
-    "choose_slots",
-    "choose_with_unequal_noise",
-    "communicate_when_due",
-    "count_colliding_players",
-    "require_field",
-    "reward_width",
-    "update_slots",
-]
-
 T = TypeVar("T")
 
 

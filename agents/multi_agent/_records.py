@@ -37,8 +37,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._bit_strings import Bytes, gamma_length, read, read_gamma, read_statistics, write, write_gamma, write_statistics
 
-__all__ = ["MAX_SLOTS", "Records", "Table", "Tables", "get_table"]
-
 MAX_SLOTS = 64  # of a table; with 32, the regret of `clustered_thompson` was up to a fifth higher
 
 # Shares of a bounded table's slots. With 64 slots and up to 400 learners, these matched the regret of unbounded tables.

@@ -26,8 +26,6 @@ from bandits.protocol import FloatArray
 from ._evidence import add_arm_evidence, beta_strength, build_prior
 from ._records import Table, Tables, get_table
 
-__all__ = ["borrow_all", "make_flat_priors"]
-
 _BORROW_RATIO = 4.0  # pulls that are borrowed from one learner, for each own pull
 _IMAGINED_LEARNERS = 8.0  # half of whom share the bandit
 _EM_STEPS = 5

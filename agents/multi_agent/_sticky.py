@@ -22,8 +22,6 @@ from bandits.network import Design
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray
 
-__all__ = ["Sticky", "assign_sticky_sets", "build_active_sets", "compute_sticky_sizes", "miss_probability"]
-
 Sticky = Literal["oracle", "random", "global"]
 
 

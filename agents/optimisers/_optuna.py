@@ -17,8 +17,6 @@ from bandits.simulation.plain.optimiser import OptimiserAgent
 
 from ._packages import import_optional
 
-__all__ = ["OptunaAgent", "Study"]
-
 
 @contextmanager
 def _quiet_optuna() -> Iterator[Any]:

@@ -8,8 +8,6 @@ from typing import Any
 from bandits.errors import UnsupportedProblem
 from bandits.text.installing import install_command
 
-__all__ = ["import_optional"]
-
 
 def import_optional(module: str) -> Any:
     """Import a module of another package.

@@ -17,8 +17,6 @@ from bandits.theory.covering import solve_simplex, solve_sparse
 
 from ._side_information import SideInformation, draw_tie_breakers
 
-__all__ = ["draw_covers"]
-
 _PERTURBATION = 1e-5  # of a cost of 1: far above the solvers' tolerances
 _MAX_SIMPLEX_ARMS = 100  # the dense simplex avoids the overhead of a call of HiGHS
 

@@ -30,9 +30,6 @@ from .._rewards import need_unit_interval
 from ..adversarial._adversarial import DrawnArm, add_estimate
 from ._side_information import Edges, check_subclass_follows_graph
 
-__all__ = ["GraphLossEstimator", "compute_independence_number", "find_dominating_set"]
-
-
 _MAX_EXACT_ARMS = 32  # the search for an independent set is exhaustive up to this many arms
 
 

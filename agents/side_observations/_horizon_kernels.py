@@ -15,8 +15,6 @@ from .._kl import negative_entropy, safe_log
 from ._index_kernels import Graph, add_pending, add_residual, get_edge_range, has_arrived
 from ._side_information import compute_precision
 
-__all__ = ["PRIOR_ROWS", "Beliefs", "Rule", "State", "choose", "learn_revealed", "learn_reward"]
-
 _HOLD = 10  # a chosen arm is held for 1 + pulls // _HOLD rounds
 _TOLERANCE = 1e-3  # of an index, relative to the index minus the arm's mean
 _MAX_BISECTIONS = 60

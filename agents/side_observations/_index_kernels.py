@@ -17,21 +17,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._side_information import compute_precision
 
-__all__ = [
-    "FROZEN_ROWS",
-    "PRIOR_RESIDUALS",
-    "Graph",
-    "Rule",
-    "State",
-    "add_pending",
-    "add_residual",
-    "choose",
-    "get_edge_range",
-    "has_arrived",
-    "learn_revealed",
-    "learn_reward",
-]
-
 PRIOR_RESIDUALS = 2.0  # the stated noise counts as this many residuals
 _HOLD = 20  # a chosen arm is held for 1 + pulls // _HOLD rounds
 _SWEEP = 32  # entries of the graph that a sweep may visit for each observation

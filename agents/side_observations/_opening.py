@@ -15,8 +15,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._side_information import Edges, SideInformation
 
-__all__ = ["join_openings", "observe_missed_arms", "plan_greedy_opening"]
-
 _MAX_SHARE = 1024.0  # the largest share; shares are integers, so that sums do not depend on the order of the arms
 
 

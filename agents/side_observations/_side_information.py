@@ -17,20 +17,6 @@ from bandits.protocol import Agent, BoolArray, FloatArray, IntArray, Problem
 from bandits.simulation.checking.used_names import is_package_code
 from bandits.text.wording import file_size
 
-__all__ = [
-    "MANY_ARMS",
-    "Edges",
-    "SideInformation",
-    "check_subclass_follows_graph",
-    "comes_before",
-    "compute_precision",
-    "compute_precisions",
-    "draw_tie_breakers",
-    "get_feedback_graph",
-    "read_noise",
-    "warn_of_dense_cost",
-]
-
 MANY_ARMS = 1000  # from this many arms on, an agent avoids K x K matrices or warns of their cost
 
 

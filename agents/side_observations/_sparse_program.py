@@ -12,8 +12,6 @@ from bandits.theory.information_lp import lower_bound
 
 from ._side_information import SideInformation
 
-__all__ = ["SparseSolver"]
-
 _GROWTH = 1.25  # a solution is kept until the rounds played have grown by this factor
 
 

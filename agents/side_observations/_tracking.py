@@ -35,8 +35,6 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from ._program import ProgramPolicy, count_exploration
 from ._side_information import comes_before
 
-__all__ = ["TrackingPolicy"]
-
 _NEGLIGIBLE_ALLOCATION = 1e-12  # plays per unit of f(t) that count as none
 
 

@@ -20,8 +20,6 @@ import numpy as np
 from bandits.numerics.kernels import inline, kernel
 from bandits.protocol import FloatArray
 
-__all__ = ["residual_sum", "solve_in_box", "solve_least_norm"]
-
 NEGLIGIBLE = 1e-12  # eigenvalues of G below this share of the largest count as 0
 MAX_SWEEPS = 30  # limit for Jacobi's method, which needs about six sweeps
 TOLERANCE = 1e-11  # gradient tolerance, in units of the largest entry of v

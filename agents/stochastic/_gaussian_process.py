@@ -25,8 +25,6 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from .._policy import ScorePolicy, Tie
 from .._rewards import NoiseLevel, noise_scale
 
-__all__ = ["ImprovingPolicy", "SmoothPolicy", "add_draw", "add_widths"]
-
 
 class SmoothPolicy(ScorePolicy):
     """The posterior of a Gaussian process over the arms.

@@ -28,18 +28,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
 from .._index import add_reward
 
-__all__ = [
-    "MARGIN",
-    "Known",
-    "Leaders",
-    "PlainTuple",
-    "build_lazy_kernels",
-    "drop_bounds",
-    "find_top_two",
-    "make_initial_bounds",
-    "reset_bounds",
-]
-
 MARGIN = 1e-13  # more than the rounding of a bound
 _UNPLAYED = 3.0  # above every index
 _PLAYED = 2.0  # an arm whose record has changed: the index is unknown

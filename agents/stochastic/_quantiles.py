@@ -17,16 +17,6 @@ import numpy as np
 
 from bandits.numerics.kernels import exp, inline, kernel, log, polynomial
 
-__all__ = [
-    "beta_tail",
-    "beta_upper_quantile",
-    "far_beta_tail",
-    "far_from_mean",
-    "near_beta_quantile",
-    "normal_upper_quantile",
-    "stirling_rest",
-]
-
 
 @inline
 def stirling_rest(x: float) -> float:

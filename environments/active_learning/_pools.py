@@ -12,8 +12,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ..contextual._tables.data import load_labelled_data
 
-__all__ = ["Pool", "make_digits_pool", "make_synthetic_pool"]
-
 GROUPS = 24
 GROUP_SIZE = 25
 FAILING_GROUPS = 4

@@ -19,8 +19,6 @@ from bandits.protocol import IntArray
 
 from ..contextual._click_logs.clicks import ClickLog, read_click_log
 
-__all__ = ["BUILT_IN", "LIMITS", "PageLog", "read_page_log"]
-
 BUILT_IN = "shop_like"
 
 LIMITS = (

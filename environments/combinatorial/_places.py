@@ -13,16 +13,6 @@ from .._base import BaseEnvironment
 from ..stochastic._means import build_means
 from ..stochastic.bernoulli import PRIORS, bernoulli_lai_robbins, validate_probabilities
 
-__all__ = [
-    "Lists",
-    "build_bernoulli_means",
-    "compute_information_terms",
-    "compute_multiple_plays_bound",
-    "draw_position_uniforms",
-    "look_up_slate",
-    "validate_prices",
-]
-
 
 class Lists(BaseEnvironment):
     """An environment whose action is a slate of arms. A subclass sets the best slate and its mean reward."""

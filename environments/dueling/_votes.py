@@ -14,8 +14,6 @@ from bandits.numerics.kernels import log
 from bandits.protocol import FloatArray, IntArray
 from bandits.text.wording import join_first_names, one_line
 
-__all__ = ["fit_bradley_terry", "fit_ratings"]
-
 # Usual names of the columns with the two options and with the winner, and usual words for a tie
 PAIRS = (("model_a", "model_b"), ("option_a", "option_b"), ("left", "right"), ("a", "b"), ("first", "second"))
 WINNERS = ("winner", "preferred", "choice", "vote")

@@ -11,8 +11,6 @@ from bandits.errors import PlayError
 from bandits.protocol import Context, FloatArray
 from bandits.text.wording import shorten_text
 
-__all__ = ["FiniteStates", "Vectors", "format_briefly", "make_observation_converter"]
-
 _MAX_FEATURES = 100_000  # states, or numbers of a vector: the context has a row for each
 
 

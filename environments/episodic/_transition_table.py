@@ -9,8 +9,6 @@ import numpy as np
 
 from bandits.protocol import FloatArray
 
-__all__ = ["TransitionTable"]
-
 
 class TransitionTable:
     """The outcomes of every state and action. An outcome that ends the episode leads to the state ``ended``.

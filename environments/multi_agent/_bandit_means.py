@@ -19,8 +19,6 @@ from bandits.protocol import FloatArray
 from ..stochastic import bernoulli, gaussian
 from ..stochastic._means import build_means
 
-__all__ = ["build_named_means", "check_instance", "check_means", "draw_means", "reference_means"]
-
 _GOLDEN = 0.6180339887498949  # multiples of the golden ratio, modulo 1, spread evenly over (0, 1)
 _DEFAULT_N_BANDITS = 4
 _DEFAULT_N_ARMS = 40

@@ -11,8 +11,6 @@ from bandits.protocol import BoolArray, BoundStatus, Feedback, FloatArray, IntAr
 
 from ._rewards import replace_idle
 
-__all__ = ["Bandits"]
-
 
 class Bandits(ABC):
     """M bandits, played by N learners in B replications. The bandits know nothing of the network.

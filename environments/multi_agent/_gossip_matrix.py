@@ -26,8 +26,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 from ._topologies import NETWORKS, build_named_network, draw_random_network
 from ._users import order_nodes_as_users
 
-__all__ = ["Weights", "gossip_matrix", "resolve"]
-
 Weights = Literal["ignore", "strength"]
 
 MAX_LEARNERS = 200_000  # limit for a user's network, because a run stores every edge as text

@@ -12,8 +12,6 @@ from bandits.errors import PlayError
 from bandits.protocol import BoolArray
 from bandits.simulation.checking.state_changes import Snapshot
 
-__all__ = ["keep_state"]
-
 
 class _LostValue:
     """Stands for a value that a step has created, and that idle replications must not see. Any use raises an error.

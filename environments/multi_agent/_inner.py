@@ -30,8 +30,6 @@ from ._bandits import Bandits
 from ._idle_bandits import keep_state
 from ._sharing import get_innermost_environment
 
-__all__ = ["Arrival", "ArrivingLearners", "InnerBandits", "SimultaneousLearners"]
-
 Arrival = Literal["all", "random", "cyclic", "users"]
 _UNCHANGED_BY_PLAYS = ("bandits.environments.stochastic.", "bandits.environments.contextual.")
 

@@ -18,8 +18,6 @@ from bandits.simulation.specs import Spec
 
 from ..contextual.scored import Scored
 
-__all__ = ["check_alike", "check_inner", "check_noise_is_own", "find_equal_bandits"]
-
 _SUPPORTED = (
     ONE_ARM_ONE_REWARD
     | DENSE_CONTEXTS

@@ -13,8 +13,6 @@ from bandits.labels.frames import index_by_names, is_data_frame
 from bandits.labels.left_out import warn_of_left_out
 from bandits.text.headings import find_column_of_means
 
-__all__ = ["read_bandit_means"]
-
 
 def read_bandit_means(source: Any) -> Any:
     """Return a row of means for each bandit, with any labels. Anything but a file or a frame is returned as it is.

@@ -10,8 +10,6 @@ from bandits.protocol import FloatArray, IntArray
 
 from ._bandits import Bandits
 
-__all__ = ["FixedArmObjective", "MixedObjective"]
-
 
 class MixedObjective:
     """Regret on the mixed means, against each learner's best arm of the round.

@@ -30,8 +30,6 @@ from ..stochastic.gaussian import Gaussian
 from ..stochastic.piecewise import Piecewise
 from ..structured.structured import Structured
 
-__all__ = ["store_per_bandit"]
-
 _BANDIT = "bandit"
 _SHARED_AXES = (ARM, FEATURE)  # other axes, such as the segments of `piecewise`, are each bandit's own
 

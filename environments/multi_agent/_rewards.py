@@ -8,17 +8,6 @@ from bandits.numerics.kernels import lean_kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair, uniform_pair
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = [
-    "Instance",
-    "Outcome",
-    "add_regret",
-    "clear_idle",
-    "draw_noise",
-    "pay_learners",
-    "play_round",
-    "replace_idle",
-]
-
 
 class Instance(NamedTuple):
     """The bandits that the learners play. The last axis L is 1, or B if each replication has its own means.

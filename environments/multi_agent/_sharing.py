@@ -18,15 +18,6 @@ from ..active_learning.failures import Failures
 from ..side_observations.graph_feedback import GraphFeedback
 from ..structured.structured import Structured
 
-__all__ = [
-    "describe_sharing",
-    "find_array_state",
-    "get_innermost_class",
-    "get_innermost_environment",
-    "step_reads_round",
-    "takes_world_rng",
-]
-
 _ARITHMETIC = ("COMPARE_OP", "CONTAINS_OP", "BINARY_OP")
 
 

@@ -20,8 +20,6 @@ from bandits.simulation.state import walk_state
 
 from ._sharing import get_innermost_environment
 
-__all__ = ["find_split_bandits"]
-
 _LANES = 16
 _MAX_ROUNDS = 1000  # the means are compared at the start, and after any change point up to this round
 

@@ -18,8 +18,6 @@ from bandits.protocol import Abilities, BoolArray, FloatArray, IntArray
 
 from ._topologies import mark_reached
 
-__all__ = ["Unreached", "find_unreached", "list_spreading_warnings"]
-
 _MAX_MISS_PROBABILITY = 0.05  # accepted risk that no random sticky set contains the best arm
 _MAX_NAMED_LEARNERS = 24  # for each bandit in a warning
 

@@ -14,8 +14,6 @@ from ..stochastic.gaussian import gaussian_lai_robbins
 from ._bandits import Bandits
 from ._rewards import Instance, Outcome, draw_noise, pay_learners, play_round
 
-__all__ = ["StationaryBandits"]
-
 
 class StationaryBandits(Bandits):
     """Bandits with independent arms of fixed means, which all learners play in every round.

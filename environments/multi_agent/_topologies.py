@@ -13,8 +13,6 @@ from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray
 
-__all__ = ["NETWORKS", "build_named_network", "draw_random_network", "mark_reached"]
-
 NETWORKS = ("complete", "ring", "star", "grid", "erdos_renyi", "same_bandit", "server")
 _ATTEMPTS = 10_000  # attempts to draw a random graph that connects the learners of each bandit
 

@@ -11,8 +11,6 @@ from bandits.io.graphs.graph import Graph
 from bandits.labels.matching import are_whole, to_label
 from bandits.protocol import IntArray
 
-__all__ = ["match_learners", "order_nodes_as_users", "read_user_names"]
-
 
 def read_user_names(environment: object) -> tuple[str, ...] | None:
     """Return the name of each user of an environment, or None if the users have no names."""

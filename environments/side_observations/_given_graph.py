@@ -50,8 +50,6 @@ from bandits.labels.record import Aligned, Record, keep_record
 
 from ._topologies import build_listed_edges
 
-__all__ = ["MAX_ARMS", "BuiltIn", "resolve", "resolve_with_labels"]
-
 MAX_ARMS = 200_000  # a run stores every edge as text
 # Up to this size, a weighted graph is stored as a noise matrix. The keys of cells depend on that form.
 _MAX_ARMS_AS_MATRIX = 1000

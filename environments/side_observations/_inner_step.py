@@ -18,8 +18,6 @@ from bandits.simulation.memo import memoised
 from bandits.simulation.plain.environment import PlainEnvironment
 from bandits.simulation.specs import Spec
 
-__all__ = ["InnerStep"]
-
 
 class InnerStep:
     """Calls the ``step`` of an environment under a feedback graph.

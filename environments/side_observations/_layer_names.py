@@ -37,8 +37,6 @@ from ..contextual.scored import Scored
 from ..stochastic.arms import AnyArms
 from ._given_graph import resolve_with_labels
 
-__all__ = ["choose_arm_names", "fit_to_arms", "follow_labels", "number_listed_arms"]
-
 
 def fit_to_arms(parameters: Mapping[str, Any], of: Spec, inner: Environment) -> dict[str, Any]:
     """Resolve the layer's parameters, matching the nodes of the graph to the arms of the inner environment."""

@@ -19,8 +19,6 @@ import numpy as np
 from bandits.numerics.kernels import copy_matrix, kernel
 from bandits.protocol import FloatArray
 
-__all__ = ["HeatCosts", "compute_diffusion", "conjugate_gradients", "get_heat_costs", "skew_field"]
-
 GOLDEN = 0.6180339887498949
 GOLDEN_STEPS = 10  # narrows the interval of omegas to 1 % of its length
 

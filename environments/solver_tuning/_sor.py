@@ -23,8 +23,6 @@ from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import inline, kernel
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["SorBatch"]
-
 SLOTS = 32  # systems side by side; a constant, so that the compiler knows how far apart neighbours lie
 FEW_SYSTEMS = 6  # this many systems, or fewer, are faster one by one
 NEVER = 2**62  # the iteration limit of an empty slot

@@ -15,8 +15,6 @@ import numpy as np
 
 from bandits.protocol import FloatArray
 
-__all__ = ["best_omega", "jacobi_radius", "sor_radius"]
-
 
 def jacobi_radius(shift: FloatArray | float, points: int = 10) -> FloatArray:
     """Return the spectral radius of Jacobi's iteration, ``4 cos(pi / (n + 1)) / (4 + shift)``, for each shift."""

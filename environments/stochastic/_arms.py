@@ -14,8 +14,6 @@ from bandits.numerics.streams import Streams, fill_normal_series, fill_uniform_s
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray
 from bandits.theory.best_arm import fewest_samples
 
-__all__ = ["Arms", "SteadyArms", "lai_robbins_bound"]
-
 _ROUNDS_AHEAD = 8  # the compiled loop draws the noise of so many rounds at once, which lets the generator vectorise
 
 

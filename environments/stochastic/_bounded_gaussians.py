@@ -16,8 +16,6 @@ from bandits.protocol import FloatArray, IntArray
 
 from ._distributions import Distributions
 
-__all__ = ["Clipped", "Truncated"]
-
 _LOG_CUTOFF = 37.0  # where the density is below e^-37 of its peak, the mass is below float precision
 _SIMPSON = np.array([1.0, *[4.0, 2.0] * 4095, 4.0, 1.0])
 

@@ -16,8 +16,6 @@ from bandits.numerics.kernels import exponentials, kernel
 from bandits.numerics.streams import Stream
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["Distributions", "Gamma", "Pareto", "Poisson", "Quantiles", "Samples"]
-
 
 class Distributions(ABC):
     """The reward distributions of K arms.

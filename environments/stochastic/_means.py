@@ -12,8 +12,6 @@ from bandits.numerics.correlations import correlate_normals, positions_in_a_row,
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray
 
-__all__ = ["Prior", "build_means", "draw_smooth_means", "draw_uniform_means", "is_smooth"]
-
 
 class Prior(NamedTuple):
     """A distribution over instances.

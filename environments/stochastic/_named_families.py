@@ -14,8 +14,6 @@ from .._reward_tables import validate_interval
 from ._bounded_gaussians import Clipped, Truncated
 from ._distributions import Distributions, Gamma, Pareto, Poisson
 
-__all__ = ["Family", "build_family"]
-
 Family = Literal["exponential", "gamma", "poisson", "pareto", "truncated_gaussian", "clipped_gaussian"]
 
 # Limits within which the samplers and the divergences keep their precision in float64

@@ -10,8 +10,6 @@ import numpy as np
 from bandits.errors import did_you_mean
 from bandits.simulation.declaring.values import read_call, to_plain_data
 
-__all__ = ["format_distribution", "parse_distribution"]
-
 
 def format_distribution(frozen: Any) -> str:
     """Write a frozen distribution as text for `parse_distribution`. A text is returned unchanged.

@@ -6,8 +6,6 @@ The worked instances are small examples, named E1, E2 and so on.
 from bandits import agent, environment
 from bandits.simulation.specs import Spec
 
-__all__ = ["AGENTS", "RANDOM_FAMILY", "WORKED_INSTANCES"]
-
 
 def instance(title: str, means: list[float], **feedback_graph: object) -> Spec:
     """Declare an instance with a short title, which replaces the noise matrix in labels."""

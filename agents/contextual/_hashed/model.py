@@ -19,21 +19,6 @@ from .._regression.stakes import count_value
 from .._stacked.stack import restack
 from .weights import N_MODELS, Table, claim_row, find_row, hash_index
 
-__all__ = [
-    "COUNT",
-    "FEW_NONZEROS",
-    "LEVEL_VARIANCE",
-    "TALLY_ROWS",
-    "Models",
-    "Setting",
-    "allocate_scratch",
-    "count_needed_rows",
-    "learn",
-    "score_arms",
-    "write_lengths",
-    "write_means",
-]
-
 # Prior variances, as multiples of the variance of a crossed weight.
 NOISE_VARIANCES = (0.3, 0.1, 3.0, 30.0)  # of each model; the first model also updates the best other arm
 SHARED_VARIANCES = (0.0, 0.0, 0.5, 0.5)

@@ -16,8 +16,6 @@ from numpy.typing import NDArray
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import inline, kernel, unsigned
 
-__all__ = ["N_MODELS", "HashedWeights", "Table", "claim_row", "find_row", "hash_index"]
-
 N_MODELS = 4
 _FIRST_ROWS = 2**10
 

@@ -14,8 +14,6 @@ from bandits.io.tables.tokens import PADDING, tokenise_texts
 from bandits.neural.methods.language.encoders import with_lora
 from bandits.problem import Preparation
 
-__all__ = ["AdaptedEncoder", "check_encoder"]
-
 # Under Adam, a factor on a layer's output also scales the learning rate. Embeddings of length 1 need large weights.
 _OUTPUT_SCALE = 25.0
 _BATCH_SIZE = 32  # texts in a forward pass

@@ -21,8 +21,6 @@ from bandits.numerics.streams import Stream
 from bandits.numerics.vectors import load, store
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["Network", "draw_initial_network"]
-
 
 @kernel
 def activate(inner: FloatArray, x: FloatArray, out: FloatArray) -> None:

@@ -23,8 +23,6 @@ from .._regression.packed import take
 from .._regression.ridge import Ridge, check_ridge
 from .network import Network, draw_initial_network
 
-__all__ = ["NeuralPolicy"]
-
 _MIN_INTERVAL = 20  # fewest observations between two trainings
 _LANES_PER_TRAINING = 32  # replications that are trained at once: the units of all their observations take memory
 

@@ -19,8 +19,6 @@ from bandits.text.installing import import_optional
 
 from . import allowed as _allowed
 
-__all__ = ["build_estimator", "format_estimator"]
-
 _EXAMPLE = "such as RandomForestRegressor(n_estimators=20)"
 _CONSTANTS = {"inf": np.inf, "-inf": -np.inf, "nan": np.nan, "true": True, "false": False, "null": None}
 

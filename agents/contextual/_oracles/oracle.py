@@ -33,8 +33,6 @@ from ..._rewards import NoiseLevel
 from .._linear import LinearPolicy, as_arm_features, resolve_models
 from .estimators import build_estimator, format_estimator
 
-__all__ = ["REFIT", "Oracle", "OraclePolicy", "refuse_with_oracle"]
-
 REFIT = 0.1
 _ENOUGH_ROWS = 1000  # rows: an estimator that fails on this many does not fail for lack of data
 _MAX_CLASSES = 20

@@ -22,8 +22,6 @@ from ..._requirements import require_horizon
 from .packed import solve, solve_lower, write_squares
 from .ridge import Ridge, cholesky
 
-__all__ = ["DiscountedRidge", "choose_discount"]
-
 
 @kernel
 def compute_discounts(latest: IntArray, t: int, gamma: float, weight: FloatArray) -> FloatArray:

@@ -27,8 +27,6 @@ from bandits.protocol import FloatArray, IntArray
 from .ridge import Ridge
 from .standardised import POOLING, FeatureScales, Prior, sum_in_order
 
-__all__ = ["FittedPrior"]
-
 _FACTOR_RANGE = (1e-3, 1e4)  # keeps the regressions well conditioned, also without noise
 
 

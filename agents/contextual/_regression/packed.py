@@ -13,22 +13,6 @@ from bandits.numerics.kernels import copy_matrix, inline, kernel, log, log1p, un
 from bandits.numerics.vectors import load, store
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = [
-    "add_observation",
-    "cholesky",
-    "draw",
-    "invert_factor",
-    "log_determinant",
-    "put",
-    "sherman_morrison",
-    "solve",
-    "solve_lower",
-    "solve_upper",
-    "take",
-    "write_squares",
-    "write_squares_of_few",
-]
-
 
 @kernel
 def take(table: FloatArray, index: IntArray, out: FloatArray) -> None:

@@ -16,18 +16,6 @@ from bandits.numerics.kernels import inline, kernel, lean_kernel, unsigned
 from bandits.numerics.vectors import Starts, load, prefetch, read_block, store, write_block
 from bandits.protocol import FloatArray
 
-__all__ = [
-    "add_outer",
-    "cholesky",
-    "invert_factor",
-    "product",
-    "rotate_in",
-    "solve_lower",
-    "solve_upper",
-    "square",
-    "write_eight_squares",
-]
-
 
 @inline
 def start(i: int) -> int:

@@ -20,8 +20,6 @@ from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import HUGE, inline, kernel
 from bandits.protocol import FloatArray
 
-__all__ = ["CEILING", "add_payout", "allocate_payouts", "are_amounts", "set_ceilings"]
-
 # The rows of the statistics of each arm's rewards. CEILING is the most that the arm is believed to pay.
 COUNT, SUM, SQUARES, LEAST, LARGEST, CEILING = range(6)
 

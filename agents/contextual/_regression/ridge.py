@@ -32,8 +32,6 @@ from . import packed as _packed
 from . import panels as _panels
 from . import wide as _wide
 
-__all__ = ["FreshPosterior", "Posterior", "Ridge", "check_ridge", "cholesky"]
-
 REFRESH = 1000  # rounds between factorisations
 MANY_FEATURES = 32  # features; another number would change the last bits of a `Posterior`
 _SMALL_BATCH = 32  # lanes; with more, loops over lanes are as fast as sums in registers, which have the same bits

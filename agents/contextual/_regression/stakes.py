@@ -22,20 +22,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from .payouts import CEILING, add_payout, are_amounts, set_ceilings
 
-__all__ = [
-    "FORMER_ROWS",
-    "ROWS",
-    "add_widths",
-    "count_stakes",
-    "count_stakes_of_rows",
-    "count_value",
-    "count_values",
-    "count_values_of_rows",
-    "force_in_rich_contexts",
-    "may_exceed",
-    "pays_amounts",
-]
-
 # The rows of ``stakes``, the statistics of each lane. Rewards and predictions are relative to the first reward.
 # Only `count_exact_value` uses LOWEST_ARM, the first arm with the lowest reward, N_LOWEST, which counts such arms up
 # to 2, and IS_GRADED. The agents' versions of release 0.5.0 have no rows beyond FORMER_ROWS, and keep no payouts.

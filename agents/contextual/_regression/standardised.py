@@ -35,8 +35,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from .ridge import Ridge
 
-__all__ = ["FADING", "FLAT", "POOLING", "FeatureScales", "Moments", "Prior", "observe", "sum_in_order"]
-
 RIDGE = 0.5
 POOLING = 20.0  # rewards
 FADING = 50.0  # after this many rewards, a model's pooling has a quarter of its initial weight

@@ -14,8 +14,6 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from .panels import add_outer, product, rotate_in, solve_lower, solve_upper, square, write_eight_squares
 
-__all__ = ["add_observation", "draw", "rotate", "sherman_morrison", "write_shared_squares", "write_squares"]
-
 
 @kernel
 def add_observation(

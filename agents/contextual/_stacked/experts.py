@@ -19,8 +19,6 @@ from bandits.protocol import FloatArray, IntArray
 from .forest import Draws, Forest, add_to_leaves, predict_by_forest
 from .sparse_process import SparseProcess, condition, predict_by_process
 
-__all__ = ["MEMORY", "Experts", "Lane", "is_due", "learn", "predict", "remember"]
-
 MEMORY = 20_000  # rows
 FIRST_FIT = 20  # rows
 _QUANTILES = 33

@@ -27,8 +27,6 @@ from bandits.numerics.kernels import inline, kernel, lean_kernel, unsigned
 from bandits.numerics.philox import Key, uniform_pair
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["MAX_NODES", "TREES", "Draws", "Forest", "add_to_leaves", "predict_by_forest"]
-
 TREES = 12
 MAX_NODES = 4096  # per tree; trees grow level by level, so this limit prunes evenly
 _MAX_CUTS = 16

@@ -28,8 +28,6 @@ from bandits.protocol import FloatArray, IntArray
 from .._regression.bulk_kernels import add_rows
 from .._regression.panels import add_outer, cholesky, invert_factor, product, solve_lower, solve_upper, square, start
 
-__all__ = ["LANDMARKS", "Process", "SparseProcess", "add_deviations", "condition", "predict_by_process"]
-
 LANDMARKS = 128  # of each model; a multiple of 8
 _MIN_NOVELTY = 1e-4  # least variance outside the span for a new landmark: closer points would make L singular
 _NOISES = (0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0, 100.0)  # variances, as multiples of the signal's

@@ -21,8 +21,6 @@ from __future__ import annotations
 from bandits.numerics.kernels import inline, lean_kernel
 from bandits.protocol import FloatArray
 
-__all__ = ["mean_squared_error", "restack"]
-
 
 @inline
 def mean_squared_error(products: FloatArray, weights: FloatArray, b: int) -> float:

@@ -28,8 +28,6 @@ from .propensities import EQUAL, FLOOR, SHARES, check_propensities, read_propens
 from .rules import find_best_rule
 from .values import estimate_arm_values, find_periods
 
-__all__ = ["BUILT_IN", "ClickLog", "build_click_log", "draw_news_log", "find_roles", "read_click_log"]
-
 BUILT_IN = "news_like"
 ARM = SHOWN | {"item_id", "page"}  # usual names of the column with the arms
 # usual names of the reward; `EARNED` counts only if no other name matches

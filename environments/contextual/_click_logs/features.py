@@ -23,7 +23,6 @@ from .._tables.rows import impute_mean, record_preparation
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["describe_imputation", "encode_column", "explain_exclusion", "select_features", "standardise_log_columns"]
 
 MAX_WORDS = 20  # distinct values of a categorical feature
 YEAR = 360  # days

@@ -16,8 +16,6 @@ from .._tables.forms import Features, choose_hashed_columns, make_hashed_feature
 from .clicks import ClickLog, build_click_log, find_roles
 from .features import MAX_WORDS, encode_column, explain_exclusion
 
-__all__ = ["HashedLog", "read_hashed_log"]
-
 
 class HashedLog(NamedTuple):
     """A log of n rows.

@@ -23,8 +23,6 @@ import numpy as np
 from bandits.io.tables.table import Table
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["EQUAL", "FLOOR", "SHARES", "check_propensities", "read_propensities"]
-
 EQUAL, SHARES = "equal", "shares"  # keywords for uniform propensities, and for the arms' observed frequencies
 FLOOR = 0.01  # the smallest propensity that a bandit should use if its log is to be evaluated
 REJECTION_WEALTH = 2000.0  # a log is refused at this wealth

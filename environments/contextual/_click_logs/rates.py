@@ -16,8 +16,6 @@ from bandits.protocol import FloatArray, IntArray
 
 from .clicks import ClickLog
 
-__all__ = ["fit_rates", "get_features", "predict_held_out_rates"]
-
 ARM_PENALTY = 4.0  # shrinkage of an arm's coefficients towards the shared model: a prior with standard deviation 1/2
 SHARED_PENALTY = 1e-3  # shrinkage of the shared coefficients towards 0
 

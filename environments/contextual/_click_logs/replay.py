@@ -12,8 +12,6 @@ from bandits.protocol import FloatArray, IntArray
 
 from .clicks import ClickLog
 
-__all__ = ["Replay"]
-
 HALVES = 64  # random half-samples of the log, for its sampling error: one for each bit of a random word
 
 

@@ -26,8 +26,6 @@ from bandits.text.wording import join_names
 
 from .features import MAX_WORDS
 
-__all__ = ["find_best_rule"]
-
 LEVEL = 0.025  # probability of reporting a rule where none exists, over all features together
 HOURS_PER_PART = 4  # length of a part of the day: shops and offices open and close near these boundaries
 

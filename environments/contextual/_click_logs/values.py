@@ -31,8 +31,6 @@ import numpy as np
 
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-__all__ = ["estimate_arm_values", "find_periods"]
-
 MAX_RATIO = 10.0  # of an arm's largest propensity to its smallest, above which a few rows may outweigh the rest
 # a variance is well estimated if the rows that dominate it have this many rewards other than the median
 ENOUGH_REWARDS = 50

@@ -22,7 +22,6 @@ from bandits.text.wording import one_line
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["MAX_CELLS", "MAX_COLUMNS", "convert_arrays"]
 
 # A sparse matrix with up to this many columns becomes a dense table. Linear agents then need 400 MB for each arm.
 MAX_COLUMNS = 5000

@@ -13,8 +13,6 @@ from bandits.numerics.kernels import kernel
 from bandits.protocol import FloatArray, IntArray
 from bandits.text.wording import join_first_names
 
-__all__ = ["ClassRewards"]
-
 
 @kernel
 def pick_outcomes(

@@ -32,16 +32,6 @@ from .forms import choose_feature_columns, make_array_features, make_table_featu
 from .multi_hot import mark_label_sets
 from .sparse_data import make_file_features
 
-__all__ = [
-    "OUTCOME",
-    "PROPENSITY",
-    "SHOWN",
-    "Labelled",
-    "load_labelled_data",
-    "resolve_classification",
-    "to_snake_case",
-]
-
 BUILT_IN = ("digits", "breast_cancer", "covertype_like")
 
 # Column names that identify a bandit log: the arm that was shown, the outcome, and the propensity.

@@ -24,8 +24,6 @@ from bandits.io.tables.encoders import PROBES, Encode, describe_truncation, fing
 from bandits.io.tables.frames import compute_digest
 from bandits.protocol import FloatArray
 
-__all__ = ["embed_texts", "load_embeddings"]
-
 
 def embed_texts(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
     """Embed texts, unless the result is cached for the same model files; return the encoder's name and the digest."""

@@ -40,21 +40,6 @@ from bandits.text.wording import join_first_names
 from .embeddings import embed_texts, load_embeddings
 from .rows import compute_exact_moments, impute_mean, record_preparation
 
-__all__ = [
-    "NUMBERS",
-    "Encoding",
-    "Standardise",
-    "add_embedding",
-    "assemble_contexts",
-    "find_categorical_columns",
-    "find_separators",
-    "find_text_columns",
-    "prepare_contexts",
-    "read_label_sets",
-    "read_numeric_features",
-    "read_words",
-]
-
 Standardise = Literal["all", "non_binary", "none"]
 
 _FEW_CATEGORIES = 20  # up to this many distinct words are categories in a table of any length

@@ -42,17 +42,6 @@ from .features import (
 from .rows import compute_exact_moments, describe_features, record_preparation
 from .tokens import replace_with_tokens
 
-__all__ = [
-    "Features",
-    "choose_feature_columns",
-    "choose_hashed_columns",
-    "is_cheap_to_write_out",
-    "make_array_features",
-    "make_hashed_features",
-    "make_sparse_features",
-    "make_table_features",
-]
-
 Raw = Sequence[tuple[Source, FloatArray | SparseColumn]]  # unscaled feature columns, each with its origin
 
 # A dense table within both of these limits is prepared in about a second.

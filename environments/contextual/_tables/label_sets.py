@@ -24,8 +24,6 @@ from .score_table import ScoreTable, allocate_scores
 from .scores import FullScores, make_scores
 from .sparse_data import make_file_features
 
-__all__ = ["read_label_table", "read_labelled_file"]
-
 _INDICATOR = re.compile(r"(?P<one>\+?1(?:\.0*)?|true)|(?:0|-1)(?:\.0*)?|false", re.IGNORECASE)
 _FRACTION = re.compile(r"-?\d*\.\d*[1-9]\d*")
 

@@ -21,8 +21,6 @@ from bandits.io.tables.files import add_digest, read_checked_content, read_spars
 from bandits.io.tables.label_sets import find_separator
 from bandits.io.tables.revisions import MULTI_HOT
 
-__all__ = ["mark_label_sets", "splits_label_sets"]
-
 _HINTS = re.compile(rb"""[|;"'\0]""")  # bytes that suggest a label separator, quotes around commas, or a binary format
 
 

@@ -35,8 +35,6 @@ from .rows import Pairs, describe_features
 from .score_table import ScoreTable, check_arm_count, remark_on_codes
 from .scores import FullScores, ListedScores
 
-__all__ = ["Ratings", "Repeated", "read_rating_table"]
-
 Repeated = Literal["refuse", "first", "last", "mean", "sum", "max"]
 
 

@@ -22,17 +22,6 @@ from ..._base import FromTable
 from .row_order import RowOrder
 from .scores import ListedScores
 
-__all__ = [
-    "DrawnRows",
-    "Pairs",
-    "Rows",
-    "TableRows",
-    "allocate_context",
-    "describe_features",
-    "impute_mean",
-    "write_context",
-]
-
 
 class Pairs(NamedTuple):
     """Features of each arm in each row: the products of user features (n, u) and item features (K, v).

@@ -22,8 +22,6 @@ from .multi_hot import mark_label_sets
 from .rows import Rows
 from .scores import Scores
 
-__all__ = ["BUILT_IN", "ScoreTable", "allocate_scores", "check_arm_count", "remark_on_codes", "resolve_scored"]
-
 BUILT_IN = "language_models"
 
 _MISSING_CODES = (99, 999, 9999, -99, -999, -9999)  # these numbers often stand for "not rated"

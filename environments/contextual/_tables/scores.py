@@ -12,8 +12,6 @@ from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-__all__ = ["FullScores", "ListedScores", "Scores", "make_scores"]
-
 
 @kernel
 def look_up_scores(

@@ -16,8 +16,6 @@ from .arrays import MAX_COLUMNS
 from .features import Encoding
 from .forms import Features, is_cheap_to_write_out, make_array_features, make_sparse_features
 
-__all__ = ["make_file_features"]
-
 MAX_DENSE_CELLS = 2**27  # for tables wider than `MAX_COLUMNS`: a gigabyte, which takes a minute to prepare
 
 

@@ -13,8 +13,6 @@ from bandits.protocol import FloatArray
 
 from .features import read_words
 
-__all__ = ["replace_with_tokens"]
-
 
 def replace_with_tokens(table: Table, contexts: FloatArray, preparation: Preparation) -> tuple[FloatArray, Preparation]:
     """Replace the embeddings in the contexts (n, d) of a table by token ids, which come first and are not scaled.
