@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any, get_args
 
 from ..errors import BadParameter, did_you_mean
-from ..neural.added_methods import declare_method, identify_task
+from ..neural.added_methods import declare_method, identify_task, list_playable_methods
 from ..neural.experiment import NeuralExperiment, trial
 from ..registry import MethodKind, describe, entries, find
 from ..simulation.declaring.values import read_call
@@ -45,7 +45,7 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
 def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralExperiment:
     """Return the experiment with the listed trials; with all if there is no list.
 
-    A user's method, or any method that a list with + names, is added to the selected tasks.
+    A method that the experiment lacks, or that a list with + names, is added to the selected tasks.
     """
     specs = experiment.trials
     additions = _list_additions(specs, lists)
@@ -54,7 +54,8 @@ def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralE
 
     selected_specs = [] if filters else list(specs)
     for name, parameters in _parse_calls(specs, filters):
-        if _is_user_method(name) and not any(name in {spec.name, *_list_aliases(spec)} for spec in specs):
+        is_declared = any(name in {spec.name, *_list_aliases(spec)} for spec in specs)
+        if not is_declared and (_is_user_method(name) or name in list_playable_methods(specs)):
             new_calls.append((name, parameters))
         else:
             selected_specs += _find_matching_specs(specs, name, parameters)
@@ -84,9 +85,9 @@ def _declare_addition(
 
     kinds = {entry.name: kind for kind in get_args(MethodKind) for entry in entries(kind)}
     if name not in kinds:
+        hint = did_you_mean(name, list_playable_methods(selected)) or did_you_mean(name, kinds)
         raise BadParameter(
-            f"--agents: no method or trial is registered as '{name}'.{did_you_mean(name, kinds)} Load yours with "
-            "--plugin FILE"
+            f"--agents: no method or trial is registered as '{name}'.{hint} Load yours with --plugin FILE"
         )
     if kinds[name] in ("operator", "reward"):
         raise BadParameter(f"--agents: '{name}' is not a method: use --set \"*.{kinds[name]}={name}\"")

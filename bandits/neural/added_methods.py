@@ -1,4 +1,4 @@
-"""Trials that add a registered method to the tasks of a study, for ``--agents +NAME``.
+"""Trials that add a registered method, or a library's, to the tasks of a study, for ``--agents +NAME``.
 
 In each task, the new method repeats the trials of one of the study's methods, without that method's options. So the
 data, networks, seeds and numbers of steps are the same. The repeated method is the study's reference, or the first
@@ -55,11 +55,22 @@ def _identify_without_options(spec: Spec) -> str:
     return compute_key(spec.declared | {"options": None})
 
 
-def _find_method(spec: Spec, name: str) -> RegisteredMethod | None:
+def list_playable_methods(specs: Sequence[Spec]) -> list[str]:
+    """Return the names of the methods that can be added to these trials."""
+    trial_classes = dict.fromkeys(filter(None, map(_find_method_trial, specs)))
+    return [name for trial_class in trial_classes for name in trial_class.list_methods()]
+
+
+def _find_method_trial(spec: Spec) -> type[MethodTrial] | None:
     trial_class = spec.entries[0].target
     if isinstance(trial_class, type) and issubclass(trial_class, MethodTrial) and spec.takes("method"):
-        return trial_class.find_method(name)
+        return trial_class
     return None
+
+
+def _find_method(spec: Spec, name: str) -> RegisteredMethod | None:
+    trial_class = _find_method_trial(spec)
+    return None if trial_class is None else trial_class.find_method(name)
 
 
 def _choose_templates(specs: Sequence[Spec], reference: str | None) -> list[Spec]:
@@ -77,7 +88,7 @@ def _repeat_trial(template: Spec, method: RegisteredMethod, parameters: Mapping[
     """Return a trial with another method. A name that both the method and the trial take is the method's option."""
     trial_class = template.entries[0].target
     parameters = {trial_class.filled_from.get(name, name): value for name, value in parameters.items()}
-    own_options = {*method.options, *method.shared_options} - set(trial_class.filled_options)
+    own_options = {*method.options, *method.shared_options} - set(trial_class.filled_options) if parameters else set()
     changes = {name: value for name, value in parameters.items() if template.takes(name) and name not in own_options}
     if options := {name: value for name, value in parameters.items() if name not in changes}:
         changes["options"] = options

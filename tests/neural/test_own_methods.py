@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import torch
 
-from bandits import load, load_plugin, trial
+from bandits import NeuralExperiment, load, load_plugin, register_trial, trial
 from bandits.cli.agent_names import choose_trials
 from bandits.errors import BadParameter
 from bandits.neural.batch import Batch
@@ -14,6 +14,7 @@ from bandits.neural.methods.diffusion.models.sampler import Restored
 from bandits.neural.methods.diffusion.restorers import register_restorer
 from bandits.neural.methods.peft import digit_retraining
 from bandits.neural.methods.peft.retrainers import register_retrainer
+from bandits.neural.methods.registration import LibraryMethod, MethodTrial
 from bandits.neural.methods.unlearning.methods import register_unlearner
 from bandits.registry import lookup
 
@@ -139,6 +140,34 @@ def test_added_unlearner_has_the_tuning_budget_of_the_others(copies):
 def test_wrong_addition_is_refused(copies, name, message):
     with pytest.raises(BadParameter, match=message):
         add_to_study("meta_lora", name)[0].build()
+
+
+def test_method_of_a_library_is_added_by_name_with_checked_options():
+    @register_trial("library_trial")
+    class LibraryTrial(MethodTrial):
+        method_kind = "tuner"
+
+        def __init__(self, *, method: str = "first", steps: int = 1, options: dict | None = None):
+            self.require_method(method).check_options(options)
+
+        @classmethod
+        def load_library_methods(cls):
+            return {
+                name: LibraryMethod(name=name, function=lambda **options: None, list_options=lambda: ["rank"])
+                for name in ("first", "second")
+            }
+
+    study = NeuralExperiment(
+        name="study", trials=[trial("library_trial", method="first").named("first")], replications=1
+    )
+    added = choose_trials(study, ["+second(rank=64, steps=3)"]).trials[1]
+
+    assert added.given == {"method": "second", "steps": 3, "options": {"rank": 64}}
+    assert [spec.title for spec in choose_trials(study, ["first,second"]).trials] == ["first", "second"]
+    with pytest.raises(BadParameter, match=r"no option 'rnak'\. Did you mean 'rank'"):
+        choose_trials(study, ["+second(rnak=64)"]).trials[1].build()
+    with pytest.raises(BadParameter, match="Did you mean 'second'"):
+        choose_trials(study, ["+secnd"])
 
 
 @pytest.mark.parametrize("register", [register_restorer, register_unlearner, register_retrainer])

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import pkgutil
 import sys
-from abc import ABC, abstractmethod
+from abc import ABC
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
@@ -35,7 +35,7 @@ class LazyFunction:
 
 @dataclass(frozen=True, kw_only=True)
 class RegisteredMethod:
-    """A function that trials select by name.
+    """A function or class that trials select by name.
 
     Attributes:
         name: The registered name.
@@ -83,8 +83,8 @@ class RegisteredMethod:
             raise BadParameter(f"options must be parameters of the method, as in {{'name': 1.0}}, got {options!r:.60}")
         options = dict(options or {})
 
-        known = [name for name in (*self.shared_options, *self.options) if name not in filled]
         for name in options:
+            known = [name for name in (*self.shared_options, *self.options) if name not in filled]
             if name in filled or not (name in known or self.takes_any_option):
                 hint = f"{did_you_mean(name, known)} It takes {', '.join(known) or 'none'}"
                 raise BadParameter(f"{self.name} takes no option '{name}'.{hint}")
@@ -99,8 +99,30 @@ class RegisteredMethod:
         return [{}]
 
 
+@dataclass(frozen=True, kw_only=True)
+class LibraryMethod(RegisteredMethod):
+    """A method of another library. The function passes ``**options`` on, and the library says which options exist.
+
+    Attributes:
+        list_options: Returns the names of the options. It may import the library, and is called only if options are
+            given.
+    """
+
+    list_options: Callable[[], Iterable[str]]
+
+    @property
+    def options(self) -> tuple[str, ...]:
+        """Names of the function's keyword-only parameters, and of the library's options."""
+        return (*super().options, *self.list_options())
+
+    @property
+    def takes_any_option(self) -> bool:
+        """False, because a library may ignore a misspelt option."""
+        return False
+
+
 class MethodTrial(ABC):
-    """Base of trials whose parameters ``method`` and ``options`` select a registered method.
+    """Base of trials whose parameters ``method`` and ``options`` select a registered method, or a library's.
 
     ``bandits run --agents +NAME`` adds a method to the tasks of such trials.
 
@@ -115,23 +137,36 @@ class MethodTrial(ABC):
     filled_from: ClassVar[Mapping[str, str]] = {}
 
     @classmethod
-    @abstractmethod
     def accept_entry(cls, entry: Entry) -> RegisteredMethod | None:
         """Return the method of a registry entry, or None if the trial cannot play that method."""
+        method: RegisteredMethod = entry.target
+        return method
+
+    @classmethod
+    def load_library_methods(cls) -> Mapping[str, RegisteredMethod]:
+        """Return a library's methods by name. Called only for a name that is not registered, so it may import torch."""
+        return {}
 
     @classmethod
     def find_method(cls, name: object) -> RegisteredMethod | None:
         """Return the method of this name, or None if the trial can play no such method."""
-        entry = find(cls.method_kind, name) if isinstance(name, str) else None
-        return None if entry is None else cls.accept_entry(entry)
+        if not isinstance(name, str):
+            return None
+        entry = find(cls.method_kind, name)
+        return cls.load_library_methods().get(name) if entry is None else cls.accept_entry(entry)
+
+    @classmethod
+    def list_methods(cls) -> list[str]:
+        """Return the names of all methods that the trial can play."""
+        registered = [entry.name for entry in entries(cls.method_kind) if cls.accept_entry(entry)]
+        return list(dict.fromkeys([*registered, *cls.load_library_methods()]))
 
     @classmethod
     def require_method(cls, name: str) -> Any:
         """Return the method of this name, or raise `BadParameter` with the methods that the trial can play."""
         if method := cls.find_method(name):
             return method
-        known = (entry.name for entry in entries(cls.method_kind) if cls.accept_entry(entry))
-        raise describe_unknown("method", cls.method_kind, name, known)
+        raise describe_unknown("method", cls.method_kind, name, cls.list_methods())
 
 
 def require_entry(kind: MethodKind, name: str) -> Entry:
