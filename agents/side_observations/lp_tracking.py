@@ -88,6 +88,7 @@ class LPTracking(TrackingPolicy):
 
         # 3. In the remaining lanes, solve the linear program, and track its solution.
         self._update_allocation(remaining)
+        # launch_if(a, b) is `if a(): b()`, in a form that the compiled loop can record.
         launch_if(partial(lists_any, remaining), partial(self._track, t, remaining, level, action))
         return action
 

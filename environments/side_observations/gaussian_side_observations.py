@@ -7,6 +7,9 @@ finite. Playing arm i in round t reveals, for every such arm j,
 
 and nothing about the other arms. The reward is the arm's own observation X[t, i].
 
+A round is `GraphBandit.step` in _graph_bandit.py. The bound is in _bounds.py, and graphs are read in
+_feedback_graph.py. This file declares the parameters.
+
 An arm with an infinite ``sigma[i][i]`` has no self-loop. Such an arm incurs regret as usual, but the reward is not
 observed: it is 0 in the feedback and in the log. Agents that learn from rewards alone decline such a problem.
 
