@@ -5,4 +5,4 @@ repos:
     hooks:
       - { id: lint, name: ruff and formatting, entry: make lint, language: system, pass_filenames: false }
       - { id: types, name: mypy, entry: make types, language: system, pass_filenames: false }
-      - { id: unit, name: tests, entry: make unit, language: system, pass_filenames: false, stages: [pre-push] }
+      - { id: test, name: tests, entry: make test, language: system, pass_filenames: false, stages: [pre-push] }

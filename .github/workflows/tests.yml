@@ -14,18 +14,25 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
+          cache: pip
+          cache-dependency-path: constraints.txt
       - run: bash .ci/run
   platforms:
     strategy:
       fail-fast: false
       matrix:
         os: [windows-latest, macos-latest, macos-15-intel]
+        python: ["3.13"]
+        include:
+          - { os: ubuntu-latest, python: "3.12" }
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version: ${{ matrix.python }}
+          cache: pip
+          cache-dependency-path: constraints.txt
       - run: python -m pip install --prefer-binary -c constraints.txt -e ".[data]" pytest pyyaml
       - run: python -m pytest tests/platforms
