@@ -25,6 +25,23 @@ ALLOWED_TEXTS = {
     "bandits.scheduler.processes": {"bandits.simulation.warm"},
     "bandits.simulation.warm": {"bandits.agents", "bandits.environments"},
 }
+CORE_SETTINGS = ("side_observations", "multi_agent", "contextual", "stochastic")
+OPTIONAL_PARTS = ("neural.methods", "experiments", "applications", "simulation.compiler", "_compat")
+# The files of the core that import an optional part. Do not add one: let the optional part import the core.
+CROSSINGS = {
+    "agents.contextual._networks.adapted_encoder": {"neural.methods"},
+    "agents.side_observations._graph_losses": {"adversarial"},
+    "agents.side_observations.exp3_g": {"adversarial"},
+    "agents.side_observations.exp3_set": {"adversarial"},
+    "agents.stochastic.gradient_bandit": {"adversarial"},
+    "environments.multi_agent._per_bandit": {"structured", "adversarial"},
+    "environments.multi_agent._sharing": {"active_learning", "structured"},
+    "environments.multi_agent.channels": {"combinatorial"},
+    "environments.multi_agent.multi_agent": {"adversarial"},
+    "environments.side_observations._layer_names": {"adversarial"},
+    "neural.added_methods": {"neural.methods"},
+    "simulation.job": {"simulation.compiler"},
+}
 
 
 def derive_module_name(path: Path) -> str:
@@ -89,6 +106,22 @@ def test_imports_point_down():
         if find_layer(other) != find_layer(module) and order.index(find_layer(other)) > order.index(find_layer(module))
     ]
     assert not upward_imports
+
+
+def find_optional_part(module: str) -> str | None:
+    """Return the optional part of the page's map to which a module belongs; None for the core and the readers."""
+    _, top, setting, *_ = *module.split("."), "", ""
+    if top in ("agents", "environments") and setting not in ("", *CORE_SETTINGS) and not setting.startswith("_"):
+        return setting
+    return next((part for part in OPTIONAL_PARTS if f"{module}.".startswith(f"bandits.{part}.")), None)
+
+
+def test_core_imports_optional_parts_only_in_the_listed_files():
+    core = [module for module in FILES if not find_optional_part(module) and module.split(".")[1:2] != ["cli"]]
+    crossings = {module: set(map(find_optional_part, find_imports(module))) - {None} for module in core}
+    del crossings["bandits"]  # re-exports the public names
+
+    assert {module.removeprefix("bandits."): parts for module, parts in crossings.items() if parts} == CROSSINGS
 
 
 def test_module_name_in_a_string_counts_as_an_import(monkeypatch):
