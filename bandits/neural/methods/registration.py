@@ -130,11 +130,17 @@ class MethodTrial(ABC):
         method_kind: The kind of the methods in the registry.
         filled_options: Keyword arguments of a method that the trial supplies.
         filled_from: The trial's parameter behind each of the ``filled_options``, where the names differ.
+        tuned_by_default: Whether a run without ``--tune`` chooses among the methods' own candidates.
     """
 
     method_kind: ClassVar[MethodKind]
     filled_options: ClassVar[tuple[str, ...]] = ()
     filled_from: ClassVar[Mapping[str, str]] = {}
+    tuned_by_default: ClassVar[bool] = False
+
+    def has_stored_tuning(self) -> bool:
+        """Return whether the options come from a tuning that the package has stored."""
+        return False
 
     @classmethod
     def accept_entry(cls, entry: Entry) -> RegisteredMethod | None:
@@ -166,7 +172,8 @@ class MethodTrial(ABC):
         """Return the method of this name, or raise `BadParameter` with the methods that the trial can play."""
         if method := cls.find_method(name):
             return method
-        raise describe_unknown("method", cls.method_kind, name, cls.list_methods())
+        registered = (entry.name for entry in entries(cls.method_kind) if cls.accept_entry(entry))
+        raise describe_unknown("method", cls.method_kind, name, registered, cls.load_library_methods())
 
 
 def require_entry(kind: MethodKind, name: str) -> Entry:
@@ -176,12 +183,16 @@ def require_entry(kind: MethodKind, name: str) -> Entry:
     raise describe_unknown(kind, kind, name, (entry.name for entry in entries(kind)))
 
 
-def describe_unknown(parameter: str, kind: MethodKind, name: object, known: Iterable[str]) -> BadParameter:
-    """Return the error for a parameter whose value is not among the known names."""
+def describe_unknown(
+    parameter: str, kind: MethodKind, name: object, known: Iterable[str], of_library: Collection[str] = ()
+) -> BadParameter:
+    """Return the error for a parameter whose value is not among the known names, nor those of a library."""
     names = list(known)
+    choices = ", ".join(names) + (" or the library's" if of_library else "")
+    hint = did_you_mean(str(name), [*names, *of_library])
     return BadParameter(
-        f"{parameter} must be one of {', '.join(names)}, got {name!r:.60}.{did_you_mean(str(name), names)} A function "
-        f"of yours needs @register_{kind} and --plugin"
+        f"{parameter} must be one of {choices}, got {name!r:.60}.{hint} A function of yours needs @register_{kind} and "
+        "--plugin"
     )
 
 
