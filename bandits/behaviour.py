@@ -105,6 +105,7 @@ class Behaviour:
     # Trials and experiments
     trials_run_singly = Since("0.7.0")  # before, a user's trial without at_once got batches of 64
     tour_uses_horizon = Since("0.8.0")  # the tour plays horizon_index and sharing_ucb
+    sequential_tests_use_leading_metric = Since("0.10.0")  # before, --until-separated tested regret or samples
 
     def get_former_defaults(self, kind: str, name: str) -> dict[str, Any]:
         """Return the defaults that a built-in class had in this release, where they have changed since."""
