@@ -15,7 +15,9 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ..analysis.results import pairs, summaries
-from ..analysis.results.goals import choose_cost_sign
+from ..analysis.results.cells import CellInfo, name_quantities
+from ..analysis.results.goals import choose_criterion
+from ..analysis.results.identification import choose_ranking
 from ..analysis.results.log import Log
 from ..analysis.results.tables import format_communication, name_ratio_column
 from ..analysis.results.trials import summaries as trial_summaries
@@ -142,12 +144,12 @@ def write_table(
         table = opened.curves(against, at, column=column, band=band or "t")
     else:
         if isinstance(opened, Log) and (name, format_) == ("summary", "latex"):
-            column = opened.column(column)  # the LaTeX summary shows only one column
+            column = choose_ranking(opened, column).metric  # the LaTeX summary shows only one column
         table = tables[name](opened, at, column)
 
     if format_ == "latex":
-        sign = choose_cost_sign(opened.cells, opened.column(column)) if isinstance(opened, Log) else None
-        return _write_or_return(as_latex(name, table, sign) + _comment_on_releases(opened, format_), out)
+        cells = opened.cells if isinstance(opened, Log) else []
+        return _write_or_return(as_latex(name, table, cells) + _comment_on_releases(opened, format_), out)
     if format_ == "markdown":
         return _write_or_return(as_markdown(table), out)
     if isinstance(opened, Log) and name in ("summary", "slope"):
@@ -263,15 +265,15 @@ def _encode_arrays(table: pd.DataFrame) -> pd.DataFrame:
     return table.assign(**encoded)
 
 
-def as_latex(name: str, table: pd.DataFrame, sign: float | None = None) -> str:
+def as_latex(name: str, table: pd.DataFrame, cells: Sequence[CellInfo] = ()) -> str:
     r"""Format a table for ``\usepackage{booktabs}``. The summary gets a paper's layout; others keep their columns.
 
-    ``sign`` orders a summary: -1 if more is better, and 1 if less is. By default, the column's name decides.
+    ``cells`` know the direction and the full name of a summary's column. By default, the column's name decides.
     """
     warn_of_replaced_letters(text for text in (*table.columns, *table.to_numpy().flat) if isinstance(text, str))
     if name == "summary" and "ratio" in table.columns:
         metric = str(table.columns[table.columns.get_loc("replications") + 1])
-        return NEEDS_BOOKTABS + _format_latex_summary(table, metric, sign or cost_sign(metric))
+        return NEEDS_BOOKTABS + _format_latex_summary(table, metric, cells)
     head, rows = _format_entries(table, _format_latex_cell)
     return NEEDS_BOOKTABS + tabular([latex_text(text) for text in head], [("", rows)])
 
@@ -294,9 +296,11 @@ def _format_entries(table: pd.DataFrame, format_cell: Callable[[object], str]) -
     return [column.replace("_", " ") for column in columns], rows
 
 
-def _format_latex_summary(table: pd.DataFrame, column: str, sign: float) -> str:
+def _format_latex_summary(table: pd.DataFrame, column: str, cells: Sequence[CellInfo]) -> str:
+    sign = choose_criterion(cells, column).sign if cells else cost_sign(column)
+    quantity = name_quantities(cells, column) if cells else column.replace("_", " ")
     has_bound = bool(table["ratio"].notna().any())
-    head = [Entry.of("agent"), Entry.of(f"mean {column}".replace("_", " ")), Entry.whole(r"95\,\% interval", 5.7)]
+    head = [Entry.of("agent"), Entry.of(f"mean {quantity}"), Entry.whole(r"95\,\% interval", 5.7)]
     if has_bound:
         head.append(Entry.of(name_ratio_column(table)))
     costs = format_communication(table, column)

@@ -64,6 +64,7 @@ def show(
     Example: bandits show results/quickstart-20260101T000000Z
     """
     from ..analysis.results import families
+    from ..analysis.results.cells import name_quantities
     from ..analysis.results.instances import is_instance_axis
     from ..analysis.results.log import Log
     from ..analysis.results.summaries import summary_rows
@@ -91,7 +92,7 @@ def show(
         if as_json:
             print_json(pivot.reset_index().to_dict("records"))
         else:
-            print_pivot(pivot, column, at)
+            print_pivot(pivot, name_quantities(log.cells, column) if isinstance(log, Log) else column, at)
         _print_run_notes(log, print_note)
         return
 
@@ -165,7 +166,9 @@ def compare(
 
     Example: bandits compare results/quickstart-20260101T000000Z --agents ucb1,kl_ucb
     """
-    from ..analysis.results.identification import select_best_arm_cells
+    from ..analysis.results.cells import by_environment
+    from ..analysis.results.goals import choose_criterion
+    from ..analysis.results.identification import choose_ranking, do_all_stop
     from ..analysis.results.log import Log
     from ..analysis.results.pairs import MANY_PAIRS
     from ..analysis.results.tables import list_assumption_notes
@@ -201,14 +204,14 @@ def compare(
 
     if reference is not None:
         raise BadParameter("--reference works only with neural runs; for agents, use --agents")
-    is_pure_exploration = len(select_best_arm_cells(log)) == len(log.cells)  # then regret says little
-    if column is None and is_pure_exploration:
-        column = "samples"
-    column = log.column(column)
+    log = log._split_swept_horizons()
+    if do_all_stop(log, log.cells):
+        column = choose_criterion(log.cells, column, all_stop=True).metric
+    column = choose_ranking(log, column).metric
 
     max_pairs = None if all_pairs or as_json else MANY_PAIRS
     pairs = log.comparisons(at, column=column, alpha=alpha, most=max_pairs)
-    is_paired = len({info.noise for info in log.cells}) == 1
+    is_paired = all(len({cell.noise for cell in cells}) == 1 for cells in by_environment(log.cells).values())
     ranked_log = log if as_json else log._without_references()
     best = ranked_log.best(at, column) if is_paired else None
     try:

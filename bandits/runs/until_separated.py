@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import cast
 
 from ..analysis.results.cells import CellInfo
+from ..analysis.results.goals import choose_criterion
 from ..analysis.results.log import load_regret
 from ..analysis.results.pairs import pair_differences
 from ..analysis.statistics.intervals import check_level
@@ -47,7 +48,7 @@ class StoppingRule:
         most: Maximum number of replications at any look; may be raised later.
         alpha: Bound on the probability of any wrong claim, over all pairs, environments and looks.
         margin: Smaller differences of means count as equal; 0 to continue until pairs differ.
-        column: The column that is compared, at the horizon: "regret", or "samples" in best-arm identification.
+        column: The column that is compared, at the horizon. A new test replaces it by the run's deciding metric.
     """
 
     first: int
@@ -93,9 +94,10 @@ def start_until_separated(
     Raises:
         UsageError: The experiment or a setting is invalid; nothing was run.
     """
-    rule = _fit_rule(rule, experiment)
+    _check_comparable(experiment)
     started_at = time.monotonic()
     run = start(experiment.replace(replications=rule.first), out, settings, progress(), batch)
+    rule = _set_column(rule, experiment, run.place)
     _record_looks(run, rule, [])
     return _run_remaining_looks(run, rule, settings, progress, batch, started_at)
 
@@ -139,7 +141,8 @@ def continue_until_separated(
         looks = stored["looks"]
     else:
         looks = []
-        rule = _fit_rule(StoppingRule.of(experiment.replications, most, alpha, margin), experiment)
+        _check_comparable(experiment)
+        rule = _set_column(StoppingRule.of(experiment.replications, most, alpha, margin), experiment, place)
 
     run = resume(place, settings, progress(), batch, max(rule.first, experiment.replications))
     _record_looks(run, rule, looks)
@@ -200,12 +203,8 @@ def _summarise_look(n: int, pairs: Sequence[tuple[CellInfo, CellInfo]], verdicts
     return line
 
 
-def _fit_rule(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
-    """Return the rule with the column to compare: regret, or samples if all agents do best-arm identification.
-
-    Raises:
-        BadParameter: The experiment has nothing to compare.
-    """
+def _check_comparable(experiment: Experiment) -> None:
+    """Refuse an experiment in which the sequential test has nothing to compare."""
     if experiment.block > 1:
         raise BadParameter("--until-separated compares single replications: leave out --log summary")
     environments = [cell.environment for cell in experiment.cells()]
@@ -217,8 +216,12 @@ def _fit_rule(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
     if max(Counter(spec.full_label for spec in environments).values()) < 2:
         raise BadParameter("--until-separated compares agents, but no environment has two of them: add an agent")
 
+
+def _set_column(rule: StoppingRule, experiment: Experiment, place: str | Path) -> StoppingRule:
+    """Return the rule with the run's deciding metric, which depends on no result."""
+    cells = load_regret(place).cells
     all_stop = all(spec.gives_answers for spec in experiment.agents)
-    return replace(rule, column="samples" if all_stop else "regret")
+    return replace(rule, column=choose_criterion(cells, all_stop=all_stop).metric)
 
 
 def _record_looks(run: Run, rule: StoppingRule, looks: Sequence[int], *, is_finished: bool = False) -> None:

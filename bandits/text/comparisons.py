@@ -52,15 +52,15 @@ def pair_line(pair: Mapping[str, Any]) -> str:
     )
 
 
-def verdict_line(verdict: Mapping[str, Any], column: str, margin: float) -> str:
-    """Describe a row of `Log.verdicts` in one sentence."""
+def verdict_line(verdict: Mapping[str, Any], column: str, margin: float, *, judged: bool = True) -> str:
+    """Describe a row of `Log.verdicts` in one sentence. ``judged`` says that the column's direction is known."""
     agent = verdict["agent"]
     other = verdict["other"]
     replications = whole(verdict["replications"])
     gain = _format_gain(verdict["gain"], verdict["low"], verdict["high"])
     difference = f"{gain} {column} at look {verdict['look']}, {replications} paired replications"
     return {
-        "separated": f"{agent} is better than {other} by {difference}",
+        "separated": f"{agent} is {'better' if judged else 'lower'} than {other} by {difference}",
         "equivalent": f"{agent} and {other} are equivalent within {margin:g}: difference {difference}",
         "same": f"{agent} and {other} are equal: the same {column} in {replications} replications",
         "open": f"{agent} and {other} are not separated: difference {difference}",

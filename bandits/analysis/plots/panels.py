@@ -242,7 +242,7 @@ def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
     name = plain_text(facts.name_quantity(column))
     if column in ("regret", "reward"):
         name = f"cumulative {name}"
-    if facts.n_learners is not None:
+    if facts.n_learners is not None and not name.endswith("all learners"):
         name += ", mean of the learners" if by_agent else " of all learners"
     return name
 

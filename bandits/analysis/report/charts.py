@@ -16,7 +16,7 @@ from ..plots.panels import axis_name, find_rise_start
 from ..plots.style import line_style
 from ..plots.theory import UNIT_RATIO_LABEL, all_bounds, bound_name, is_stationary, label_upper_bound, mark_conjecture
 from ..results.cells import CellInfo, by_environment
-from ..results.goals import choose_cost_sign
+from ..results.goals import choose_criterion
 from ..results.log import Curve, Log
 
 MOST_AGENTS = 40  # per environment: more curves are unreadable
@@ -30,8 +30,8 @@ def select_best_agents(opened: Log, summary: pd.DataFrame) -> Log:
     """
     if max(map(len, by_environment(opened.cells).values()), default=0) <= MOST_AGENTS:
         return opened
-    column = opened.column()
-    means = summary.sort_values(column, ascending=choose_cost_sign(opened.cells, column) > 0)
+    criterion = choose_criterion(opened.cells)
+    means = summary.sort_values(criterion.metric, ascending=criterion.sign > 0)
     return opened.select(means.groupby("environment").head(MOST_AGENTS)["agent"].unique().tolist())
 
 

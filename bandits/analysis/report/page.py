@@ -15,9 +15,9 @@ from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ...text.wording import count
 from ..results.cells import by_environment, expand_instances, name_units
-from ..results.goals import choose_cost_sign, explain_unknown_goal
+from ..results.goals import choose_criterion
 from ..results.grouping import group_by
-from ..results.identification import answer_tables, select_best_arm_cells
+from ..results.identification import answer_tables, explain_default_ranking, select_best_arm_cells
 from ..results.log import Log
 from ..results.pairs import MANY_PAIRS
 from ..results.references import select_contenders
@@ -82,12 +82,13 @@ def build_page(
     if drawn is not opened:
         remarks.append(f"Figures show the best {MOST_AGENTS} agents.")
 
+    ranking_notes = [*choose_criterion(opened.cells).explain_unknown_goal(), *explain_default_ranking(opened)]
     figure_parts = render_figures(figures, lacking)
     environments = [environment["name"] for environment in data["environments"]]
     body = [
         _render_header(opened, record, environments, summary[~stops_early]),
         *render_failures(record, opened.damaged),  # damaged files are known only after the log has been read
-        *warnings([*explain_unknown_goal(opened.cells, opened.column()), *list_assumption_notes(opened.cells)]),
+        *warnings([*ranking_notes, *list_assumption_notes(opened.cells)]),
         *describe_runs(opened.folders),
         render_primer(opened),
         *results,
@@ -139,7 +140,7 @@ def _write_headline(log: Log, summary: pd.DataFrame) -> str:
     }
     winners = describe_winners(probabilities, column)
 
-    ranked = summary.dropna(subset=column).sort_values(column, ascending=choose_cost_sign(log.cells, column) > 0)
+    ranked = summary.dropna(subset=column).sort_values(column, ascending=choose_criterion(log.cells).sign > 0)
     competes = ranked["cell"].isin([cell.key for cell in select_contenders(log.cells)])
     if competes.all() or not competes.any():
         return winners
@@ -181,7 +182,7 @@ def _render_environments(
     log: Log, data: Mapping[str, Any], summary: pd.DataFrame, stops_early: pd.Series[bool]
 ) -> list[Html]:
     column = log.column()
-    sign = choose_cost_sign(log.cells, column)
+    sign = choose_criterion(log.cells).sign
     pairs = group_by(_compare_agents(log), lambda pair: pair.environment)
     cells = by_environment(log.cells)
     parts = []
@@ -234,7 +235,7 @@ def _extend_summary(log: Log, summary: pd.DataFrame) -> pd.DataFrame:
     else:
         summary = summary.assign(slope_ratio=np.nan)
     try:
-        best = log._without_references().best()[["environment", "agent", "chance_best_mean"]]
+        best = log._without_references().best(column=log.column())[["environment", "agent", "chance_best_mean"]]
     except (BadParameter, NotLogged):
         return summary.assign(chance_best_mean=np.nan)
     best = best[best.duplicated("environment", keep=False)]  # a single contender wins against nobody
@@ -243,7 +244,7 @@ def _extend_summary(log: Log, summary: pd.DataFrame) -> pd.DataFrame:
 
 def _compare_agents(log: Log) -> list[Comparison]:
     try:
-        return log.comparisons(most=MANY_PAIRS)
+        return log.comparisons(column=log.column(), most=MANY_PAIRS)
     except (BadParameter, NotLogged):
         return []
 

@@ -40,12 +40,6 @@ def select_for_sweep(log: Log, against: str) -> Log:
     return log
 
 
-def is_horizon_swept(cells: Sequence[CellInfo]) -> bool:
-    """Return whether an agent has played one environment for several horizons."""
-    groups = group_by(cells, lambda cell: (cell.environment, cell.agent_name)).values()
-    return any(len({cell.horizon for cell in group}) > 1 for group in groups)
-
-
 def _partition_cells(cells: Sequence[CellInfo], coordinate: Coordinate) -> frozenset[frozenset[str]]:
     """Return the sets of cell keys that have the same value of a coordinate."""
     groups = group_by(cells, lambda cell: make_value_key(coordinate.read(cell)))

@@ -18,7 +18,7 @@ from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
 from .charts import MOST_AGENTS, select_best_agents
 from .page import build_page
-from .sweeps import is_horizon_swept, list_report_axes, select_for_sweep
+from .sweeps import list_report_axes, select_for_sweep
 from .trials import build_neural_page, neural_figures
 
 INTERACTIVE = ("regret", "ratio", "difference")  # kinds that the script draws, or the comparison matrix shows
@@ -67,7 +67,7 @@ def write_log_report(opened: Log | NeuralLog, place: str | Path | Sequence[str |
 
 def _build_report(log: Log, show: Show) -> tuple[Html, dict[str, str]]:
     """Return the page of a bandit run, and its SVG figures by file name. Each step fills a quarter of the bar."""
-    by_horizon = log._split_by_horizon() if is_horizon_swept(log.cells) else log
+    by_horizon = log._split_swept_horizons()
     _check_rounds(by_horizon)
 
     logged_cells = expand_instances(log.cells)

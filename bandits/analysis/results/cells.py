@@ -206,7 +206,10 @@ class CellInfo:
 
     def name_quantity(self, column: str) -> str:
         """Return the name of a log column in captions."""
-        return column.replace("_", " ")
+        name = column.replace("_", " ")
+        if self.n_learners is not None and column in ("average_reward", "reward_per_round"):
+            return f"{name} summed over all learners"
+        return name
 
     def find_cost_sign(self, column: str) -> float | None:
         """Return -1 if more of a column is better, 1 if less is, and None if that is unknown."""

@@ -1,13 +1,67 @@
-"""The direction of a log's metrics: stated by the experiment's ``goal``, known by name, or unknown."""
+"""The deciding metric of a log, and its direction: stated by the experiment's ``goal``, known by name, or unknown."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from ...errors import RunFolderError, warn_at_caller
 from ...simulation.declaring.goals import DeclaredGoal, check_goal, resolve_goals
 from .cells import CellInfo
+
+
+@dataclass(frozen=True)
+class Criterion:
+    """The metric by which agents are ranked, and its goal: "min", "max", or None if the direction is unknown."""
+
+    metric: str
+    goal: str | None
+
+    @property
+    def sign(self) -> float:
+        """The factor that turns the metric into a cost. A metric of unknown direction counts as a cost."""
+        return -1.0 if self.goal == "max" else 1.0
+
+    def explain_unknown_goal(self) -> list[str]:
+        """Return a line if the direction is unknown."""
+        line = (
+            f"The direction of {self.metric} is not stated, so less is taken to be better. "
+            f"State it in the Experiment or in simulate: goal={{'{self.metric}': 'max'}}, or 'min'."
+        )
+        return [] if self.goal else [line]
+
+    def warn_of_unknown_goal(self) -> None:
+        """Warn if a winner is chosen by a metric of unknown direction."""
+        for line in self.explain_unknown_goal():
+            warn_at_caller(line)
+
+
+def choose_criterion(cells: Sequence[CellInfo], asked: str | None = None, *, all_stop: bool = False) -> Criterion:
+    """Return the deciding metric and its direction. Every table, figure, test and tuning asks this function.
+
+    The first of these decides: the column that was asked for; the ``leading_metric`` that all environments share; the
+    samples, if all agents stop with an answer; the reward, if some regret is unknown; the regret.
+
+    Args:
+        cells: The cells that are ranked.
+        asked: The column that the user has named.
+        all_stop: Whether all agents stop with an answer. Calls that have always ranked such agents by regret leave
+            this out, and warn: see `bandits.analysis.results.identification.choose_ranking`.
+    """
+    leading_metrics = {cell.metric for cell in cells}
+    if asked:
+        metric = asked
+    elif len(leading_metrics) == 1 and cells[0].metric:
+        metric = cells[0].metric
+    elif all_stop:
+        metric = "samples"
+    elif any(cell.regret_unknown for cell in cells):
+        metric = "reward"
+    else:
+        metric = "regret"
+
+    sign = cells[0].find_cost_sign(metric) if cells else None
+    return Criterion(metric, {1.0: "min", -1.0: "max", None: None}[sign])
 
 
 def attach_goals(cells: Sequence[CellInfo], goal_by_run: Mapping[str, DeclaredGoal]) -> list[CellInfo]:
@@ -30,25 +84,15 @@ def attach_goals(cells: Sequence[CellInfo], goal_by_run: Mapping[str, DeclaredGo
 
 def find_cost_sign(cells: Sequence[CellInfo], column: str) -> float | None:
     """Return -1 if more of a column is better, 1 if less is, and None if that is unknown."""
-    return cells[0].find_cost_sign(column) if cells else None
+    criterion = choose_criterion(cells, column)
+    return criterion.sign if criterion.goal else None
 
 
 def choose_cost_sign(cells: Sequence[CellInfo], column: str) -> float:
-    """Return the factor that turns a column into costs. A column of unknown direction counts as a cost."""
-    return find_cost_sign(cells, column) or 1.0
-
-
-def explain_unknown_goal(cells: Sequence[CellInfo], column: str) -> list[str]:
-    """Return a line if the direction of a column is unknown."""
-    if not cells or find_cost_sign(cells, column):
-        return []
-    return [
-        f"The direction of {column} is not stated, so less is taken to be better. "
-        f"State it in the Experiment or in simulate: goal={{'{column}': 'max'}}, or 'min'."
-    ]
+    """Return `Criterion.sign`."""
+    return choose_criterion(cells, column).sign
 
 
 def warn_of_unknown_goal(cells: Sequence[CellInfo], column: str) -> None:
-    """Warn if a winner is chosen by a column of unknown direction."""
-    for line in explain_unknown_goal(cells, column):
-        warn_at_caller(line)
+    """Call `Criterion.warn_of_unknown_goal`."""
+    choose_criterion(cells, column).warn_of_unknown_goal()

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from .cells import CellInfo, by_environment
+from .grouping import group_by
 
 
 def format_horizon(cell: CellInfo) -> str:
@@ -16,6 +17,17 @@ def format_horizon(cell: CellInfo) -> str:
 def label_without_horizon(cell: CellInfo) -> str:
     """Return the agent's label without the horizon that `load` has appended."""
     return cell.agent.removesuffix(f"({format_horizon(cell)})").rstrip()
+
+
+def is_horizon_swept(cells: Sequence[CellInfo]) -> bool:
+    """Return whether an agent has played one environment for several horizons. Each is then ranked apart."""
+    groups = group_by(cells, lambda cell: (cell.environment, cell.agent_name)).values()
+    return any(not group[0].is_trial and len({cell.horizon for cell in group}) > 1 for group in groups)
+
+
+def group_rivals(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:
+    """Return the cells that are compared with each other: those of one environment, and in a sweep, of one horizon."""
+    return by_environment(split_by_horizon(cells) if is_horizon_swept(cells) else cells)
 
 
 def split_by_horizon(cells: Sequence[CellInfo]) -> list[CellInfo]:

@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ...errors import NotLogged
+from ...errors import NotLogged, warn_at_caller
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
-from .cells import CellInfo, expand_instances
+from .cells import CellInfo, by_environment, expand_instances
+from .goals import Criterion, choose_criterion
 from .records import Records
 
 if TYPE_CHECKING:
@@ -23,6 +24,35 @@ def select_best_arm_cells(log: Records, cells: Sequence[CellInfo] | None = None)
         cells = log.cells
     candidates = (cell for cell in cells if log.logs(cell, "answer"))
     return [cell for cell in candidates if log.values(cell, "answer", cell.horizon)[0].size]
+
+
+def do_all_stop(log: Records, cells: Sequence[CellInfo]) -> bool:
+    """Return whether the agents of all cells stop with an answer. A cell without results does not count."""
+    return any(not cell.is_trial and log.has_answers(cell) for cell in cells) and all(
+        log.logs(cell, "answer") for cell in cells
+    )
+
+
+def explain_default_ranking(log: Records) -> list[str]:
+    """Return a line if the log's default metric is not the one that would decide on some environment alone."""
+    metric = log.column()
+    groups = by_environment(log.cells).values()
+    own_metrics = {choose_criterion(cells, all_stop=do_all_stop(log, cells)).metric for cells in groups}
+    lines = []
+    for own in sorted(own_metrics - {metric, "regret"}):
+        where = "where all agents stop with an answer" if own == "samples" else "on some of these environments"
+        lines.append(
+            f'Agents are ranked by {metric}, but {where}, column="{own}" (--column {own}) is the usual measure.'
+        )
+    return lines
+
+
+def choose_ranking(log: Records, asked: str | None) -> Criterion:
+    """Return the criterion of a call that names the best agent, and warn if its default metric may mislead."""
+    if not asked:
+        for line in explain_default_ranking(log):
+            warn_at_caller(line)
+    return choose_criterion(log.cells, asked)
 
 
 def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.DataFrame:

@@ -11,19 +11,20 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ...errors import BadParameter, NotLogged
+from ...errors import BadParameter, NotLogged, warn_at_caller
 from ...numerics.arrays import FloatArray, IntArray
 from ...simulation.declaring.goals import check_goal
 from ...text.comparisons import verdict_line
 from ...text.wording import count
-from ..statistics.comparison import Comparison, Sample, compare_samples, cost_sign
+from ..statistics.comparison import Comparison, Sample, compare_samples
 from ..statistics.crossed import Margins
 from ..statistics.intervals import cap_by_p_values, chance_of_least_mean, share_best
 from ..statistics.sequential import judge
 from ..statistics.significance import find_common_indices, gaps
 from .cells import CellInfo, by_environment, read_facts
-from .goals import choose_cost_sign, find_cost_sign, warn_of_unknown_goal
-from .identification import select_best_arm_cells
+from .goals import attach_goals, choose_criterion
+from .horizons import group_rivals
+from .identification import choose_ranking, select_best_arm_cells
 from .records import REWARDS, Records
 from .summaries import explain_uncounted_column, frame
 
@@ -43,7 +44,7 @@ def compare(
     Agents with the same seed meet the same instances. They are compared with the paired t test, on the replications
     that both have finished. Other agents are compared with Welch's test. p-values have Holm's correction for the pairs
     of one environment, among the agents in this log. So for each environment, the probability of separating any equal
-    pair is at most alpha.
+    pair is at most alpha. If an agent was played for several horizons, each horizon counts as an environment.
 
     Args:
         log: The log of the run.
@@ -81,17 +82,17 @@ def comparisons(
     """
     pairs = []
     finished = 0
-    column = log.column(column)
-    sign = choose_cost_sign(log.cells, column)
-    judged = find_cost_sign(log.cells, column) is not None
-    for environment, cells in by_environment(log.cells).items():
+    criterion = choose_ranking(log, column)
+    column = criterion.metric
+    rivals = group_rivals(log.cells)
+    for environment, cells in rivals.items():
         t = _find_common_round(cells, at)
         samples = [_read_sample(log, cell, column, t) for cell in _select_comparable(log, cells, column)]
         samples = [sample for sample in samples if len(sample.values)]
         finished += len(samples)
         best_agent = None
         if most is not None and math.comb(len(samples), 2) > most:
-            best_agent = min(samples, key=lambda sample: sign * float(sample.values.mean())).agent
+            best_agent = min(samples, key=lambda sample: criterion.sign * float(sample.values.mean())).agent
         horizon = max(cell.horizon for cell in cells)
         pairs += compare_samples(
             environment,
@@ -101,13 +102,13 @@ def comparisons(
             column=column,
             alpha=alpha,
             level=level,
-            larger_is_better=sign < 0,
-            judged=judged,
+            larger_is_better=criterion.goal == "max",
+            judged=criterion.goal is not None,
             only=best_agent,
         )
 
     if not pairs:
-        single_agent = all(len(cells) < 2 for cells in by_environment(log.cells).values())
+        single_agent = all(len(cells) < 2 for cells in rivals.values())
         if single_agent:
             requirement = "two agents"
         else:
@@ -143,11 +144,11 @@ def best(log: Records, at: int | None = None, column: str | None = None, *, goal
         as `compare` or `verdicts` says.
     """
     rows = []
-    column = log.column(column)
+    criterion = choose_ranking(log, column)
+    column = criterion.metric
     if goal is not None:
         check_goal({column: goal})
-        log = Records([replace(cell, goals={column: goal}) for cell in log.cells], log._reader)
-    sign = choose_cost_sign(log.cells, column)
+        criterion = replace(criterion, goal=goal)
     design = None
     if log.folder is not None and not any(cell.instances for cell in log.cells):
         design = log.folder.read_record().stopping
@@ -155,7 +156,7 @@ def best(log: Records, at: int | None = None, column: str | None = None, *, goal
     if design and column == design["column"]:
         sequential = verdicts(log)
 
-    for environment, cells in by_environment(log.cells).items():
+    for environment, cells in group_rivals(log.cells).items():
         t = _find_common_round(cells, at)
         cells = _select_comparable(log, cells, column)
         if not cells:
@@ -169,8 +170,8 @@ def best(log: Records, at: int | None = None, column: str | None = None, *, goal
         elif any(cell.shares_noise for cell in cells):
             margins = Margins.stack([log.margins(cell, column, t, units) for cell in cells])
 
-        shares = share_best(sign * values)
-        chances = chance_of_least_mean(sign * margins.values, margins.fold_noise())
+        shares = share_best(criterion.sign * values)
+        chances = chance_of_least_mean(criterion.sign * margins.values, margins.fold_noise())
         if any(cell.block > 1 for cell in cells):
             shares = np.full_like(shares, NAN)  # single replications were not kept
         if np.isfinite(chances).all():
@@ -192,7 +193,7 @@ def best(log: Records, at: int | None = None, column: str | None = None, *, goal
                     "chance_best_mean": float(chances[j]),
                 }
             )
-    warn_of_unknown_goal(log.cells, column)
+    criterion.warn_of_unknown_goal()
     return frame(rows, "environment agent t replications mean share_best chance_best_mean")
 
 
@@ -228,8 +229,18 @@ def verdicts(log: Records) -> pd.DataFrame | None:
     if log.folder is None or not (design := log.folder.read_record().stopping) or not design["looks"]:
         return None
 
-    whole_run = Records(read_facts(log.folder.cells(), log.folder.read_record().timing, log.folder.place), log._reader)
-    pairs, differences = pair_differences(whole_run, design["column"], design["looks"][-1])
+    record = log.folder.read_record()
+    run_cells = read_facts(log.folder.cells(), record.timing, log.folder.place)
+    run_cells = attach_goals(run_cells, {log.folder.place: record.goal})
+    tested = choose_criterion(run_cells, design["column"])
+    deciding = choose_criterion(run_cells, all_stop=tested.metric == "samples")
+    if deciding != tested:
+        warn_at_caller(
+            f"The sequential test of this run began with {tested.metric}, and says nothing about {deciding.metric}, "
+            "which decides its tables. For that, start a new run with --until-separated, without a pinned release."
+        )
+
+    pairs, differences = pair_differences(Records(run_cells, log._reader), tested.metric, design["looks"][-1])
     cells_by_key = {cell.key: cell for cell in log.cells}
     test_results = judge(differences, design["looks"], design["alpha"], design["margin"])
 
@@ -259,7 +270,8 @@ def verdicts(log: Records) -> pd.DataFrame | None:
             "threshold": verdict.threshold,
             "alpha": design["alpha"],
         }
-        rows.append(row | {"line": verdict_line(row, design["column"], design["margin"])})
+        line = verdict_line(row, tested.metric, design["margin"], judged=tested.goal is not None)
+        rows.append(row | {"line": line})
     return frame(rows, "environment agent other state look replications gain low high p threshold alpha line")
 
 
@@ -270,7 +282,7 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
     """
     pairs: list[tuple[CellInfo, CellInfo]] = []
     differences: list[FloatArray] = [np.empty((most, 0))]
-    sign = cost_sign(column)
+    sign = choose_criterion(log.cells, column).sign
     for cells in by_environment(log.cells).values():
         cells = _select_comparable(log, cells, column)
         replications, final_values = common_values(log, cells, column, cells[0].horizon)

@@ -29,6 +29,7 @@ from ..statistics.intervals import (
 from ..statistics.significance import find_common_indices
 from .cells import CellInfo, expand_instances
 from .derived import DERIVED, find_derivation
+from .goals import choose_criterion
 from .grouping import group_by
 from .one_log import pseudo_values
 from .reader import Reader
@@ -130,12 +131,7 @@ class Records:
 
     def column(self, asked: str | None = None) -> str:
         """Return the requested column, else the metric that all environments declare, else `total`."""
-        if asked:
-            return asked
-        metrics = {cell.metric for cell in self.cells}
-        if len(metrics) == 1:
-            return metrics.pop() or self.total
-        return self.total
+        return choose_criterion(self.cells, asked).metric
 
     @property
     def total(self) -> str:

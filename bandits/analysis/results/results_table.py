@@ -15,7 +15,9 @@ from ...text.markdown import markdown_table, markdown_text
 from ...text.tables import TextTable
 from .cells import CellInfo, by_environment, name_clock, name_kind, name_quantities, name_units
 from .families import Rows, arrange_sweep, describe_omitted_environments
+from .goals import choose_criterion
 from .grouping import group_by
+from .identification import choose_ranking
 from .partial_means import describe_partial_means, find_partial_means
 from .summaries import estimate_column, explain_uncounted_column
 from .tables import explain_missing_intervals
@@ -186,7 +188,7 @@ def table(
     Args:
         log: The log of the run.
         against: A coordinate whose values are the columns, such as ``gap`` or ``horizon``: see `pivot`; by default
-            the columns are the environments. An agent without the parameter has the same entry in every column.
+            the columns are the environments, at each horizon. An agent that was not swept is the same in all columns.
         at: Round, which must be a checkpoint; by default the horizon.
         column: Log column; the default comes from `Log.column`.
         level: Confidence level of the intervals (Student's t).
@@ -207,7 +209,9 @@ def table(
         {'ucb1': True, 'uniform': False}
     """
     log = log._round_labels(keep_paths=True)  # programs look up columns and rows by these labels
-    column = log.column(column)
+    column = choose_ranking(log, column).metric
+    if against is None:
+        log = log._split_swept_horizons()
     estimates = {cell.key: estimate_column(log, cell, column, cell.checkpoint(at), level) for cell in log.cells}
     sizes = {cell.key: cell.block * len(estimates[cell.key][0]) for cell in log.cells}
     means = {cell: float(interval.mean) for cell, (_, interval) in estimates.items()}
@@ -331,19 +335,19 @@ def _arrange_by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list
 
 def _find_best_cells(log: LogView, means: Mapping[str, float], column: str, at: int | None, alpha: float) -> set[str]:
     """Return the keys of each environment's best cell and of the cells that are not significantly worse."""
-    signs = {cell.key: sign for cell in log.cells if (sign := cell.find_cost_sign(column))}
-    pairs = log._compare_with_best(at, column, alpha) if signs else []
     environments = by_environment(log.cells)
+    criteria = {environment: choose_criterion(cells, column) for environment, cells in environments.items()}
+    pairs = log._compare_with_best(at, column, alpha) if any(criterion.goal for criterion in criteria.values()) else []
     best = set()
     for environment, group in group_by(pairs, lambda pair: pair.environment).items():
         compared = {agent for pair in group for agent in (pair.agent, pair.other)}
         cells = [
             cell for cell in environments[environment] if cell.agent in compared and math.isfinite(means[cell.key])
         ]
-        if not cells or cells[0].key not in signs:
+        if not cells or not criteria[environment].goal:
             continue
 
-        leader = min(cells, key=lambda cell: signs[cell.key] * means[cell.key]).agent
+        leader = min(cells, key=lambda cell: criteria[environment].sign * means[cell.key]).agent
         tested = [pair for pair in group if leader in (pair.agent, pair.other) and not math.isnan(pair.p)]
         worse_agents = {pair.other for pair in tested if pair.separated}
         best_agents = {agent for pair in tested for agent in (pair.agent, pair.other)} - worse_agents

@@ -21,8 +21,8 @@ from ..statistics.intervals import (
     pareto_mask,
 )
 from .cells import CellInfo, by_environment
-from .goals import choose_cost_sign, warn_of_unknown_goal
-from .identification import compute_answered_share
+from .goals import choose_criterion
+from .identification import choose_ranking, compute_answered_share
 from .records import Records, fit_slopes
 
 if TYPE_CHECKING:
@@ -334,7 +334,7 @@ def pareto(
         network has NaN messages, and is not compared with others.
     """
     check_level(level)
-    y = log.column(y)
+    y = choose_ranking(log, y).metric
 
     rows: list[dict[str, Any]] = []
     for cell in log.cells:
@@ -353,10 +353,11 @@ def pareto(
             row["replications"] = cell.block * len(values)
         rows.append(row)
 
-    for cost in (x, y):
-        if cost != "seconds":
-            warn_of_unknown_goal(log.cells, cost)
-    signs = np.array([choose_cost_sign(log.cells, cost) for cost in (x, y)])
+    criteria = [choose_criterion(log.cells, cost) for cost in (x, y)]
+    for criterion in criteria:
+        if criterion.metric != "seconds":
+            criterion.warn_of_unknown_goal()
+    signs = np.array([criterion.sign for criterion in criteria])
     for environment in by_environment(log.cells):
         group = [row for row in rows if row["environment"] == environment]
         for row, efficient in zip(group, pareto_mask(signs * np.array([[r[x], r[y]] for r in group])), strict=True):

@@ -16,7 +16,7 @@ from ...text.tables import TextTable
 from ...text.wording import count
 from ..statistics.comparison import cost_sign
 from .cells import CellInfo, expand_instances, name_units
-from .goals import choose_cost_sign
+from .goals import choose_criterion
 from .grouping import group_by
 from .identification import answer_tables, answers, select_best_arm_cells
 from .records import Records
@@ -42,11 +42,13 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
     if column == "regret":
         stopping_keys = {cell.key for cell in select_best_arm_cells(log)}
     rows = [row for row in _to_rows(summary) if row["cell"] not in stopping_keys]
-    best_arm = answer_tables(answers(log)) if stopping_keys else []
+    rounds = {row["t"] for row in _to_rows(summary)}
+    at = rounds.pop() if len(rounds) == 1 else None
+    best_arm = answer_tables(answers(log, at)) if stopping_keys else []
     notes = summary_notes(rows, log.cells)
     if any(row.get("answered") for row in _to_rows(summary)):
         notes.append("An answer ends its replication, and later rounds add no reward or regret.")
-    return [*best_arm, *summary_tables(rows, column, choose_cost_sign(log.cells, column))], notes
+    return [*best_arm, *summary_tables(rows, column, log.cells)], notes
 
 
 def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -> tuple[list[TextTable], list[str]]:
@@ -63,16 +65,20 @@ def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -
     return tables, list(dict.fromkeys(notes))
 
 
-def summary_tables(summary: Summary, column: str = "regret", sign: float | None = None) -> list[TextTable]:
+def summary_tables(summary: Summary, column: str = "regret", cells: Sequence[CellInfo] = ()) -> list[TextTable]:
     """Format a summary as one table for each environment and round, with the best agent first.
 
-    ``sign`` is -1 if more is better, and 1 if less is. By default, the column's name decides.
+    ``cells`` know the direction and the full name of the column. By default, the column's name decides.
     """
+    sign = choose_criterion(cells, column).sign if cells else cost_sign(column)
+    quantities = {cell.environment: cell.name_quantity(column) for cell in cells}
     groups = group_by(_to_rows(summary), lambda row: (row["environment"], row["t"]))
-    return [_build_environment_table(rows, column, sign or cost_sign(column)) for rows in groups.values()]
+    return [_build_environment_table(rows, column, sign, quantities.get(key[0])) for key, rows in groups.items()]
 
 
-def _build_environment_table(rows: Sequence[Mapping[str, Any]], column: str, sign: float) -> TextTable:
+def _build_environment_table(
+    rows: Sequence[Mapping[str, Any]], column: str, sign: float, quantity: str | None
+) -> TextTable:
     rows = sorted(rows, key=lambda row: (isnan(row[column]), sign * row[column]))
     best = rows[0]
     n = max(row["replications"] for row in rows)
@@ -88,7 +94,7 @@ def _build_environment_table(rows: Sequence[Mapping[str, Any]], column: str, sig
         heading = "% optimal action"
         unit = 100
     else:
-        heading = f"mean {column.replace('_', ' ')}"
+        heading = f"mean {quantity or column.replace('_', ' ')}"
         unit = 1
     columns = {
         "agent": names,

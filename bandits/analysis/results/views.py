@@ -12,7 +12,7 @@ from ...errors import BadParameter, NotLogged
 from ...text.labels import split_names
 from ..statistics.comparison import Comparison
 from .cells import CellInfo, choose, expand_instances
-from .horizons import split_by_horizon
+from .horizons import is_horizon_swept, split_by_horizon
 from .instances import average_instances
 from .pairs import comparisons
 from .records import Records
@@ -109,6 +109,9 @@ class LogView(Records):
 
     def _split_by_horizon(self) -> Self:
         return self._with_cells(split_by_horizon(self.cells), split_by_horizon(self._whole))
+
+    def _split_swept_horizons(self) -> Self:
+        return self._split_by_horizon() if is_horizon_swept(self.cells) else self
 
     def _without_cells(self, keys: Container[str]) -> Self:
         return self._with_cells([cell for cell in self.cells if cell.key not in keys], self._whole)

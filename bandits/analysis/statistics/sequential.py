@@ -119,7 +119,7 @@ def judge(differences: FloatArray, looks: Sequence[int], alpha: float = 0.05, ma
         tests = np.column_stack(t_tests(differences[:n], level / m)).tolist()  # for each pair: mean, low, high, p
         p = [row[-1] for row in tests]
 
-        still_open = [j for j in sorted(range(m), key=p.__getitem__) if j not in decided]
+        still_open = [j for j in np.argsort(p, kind="stable").tolist() if j not in decided]  # NaN comes last
         while still_open and p[still_open[0]] <= level / (m - n_separated):
             j = still_open.pop(0)
             decided[j] = _make_verdict("separated", k, n, tests[j], level / (m - n_separated))

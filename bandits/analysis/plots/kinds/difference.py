@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ....errors import BadParameter, NotLogged, RunFolderError
-from ...results.cells import CellInfo, by_environment, choose
-from ...results.goals import choose_cost_sign
+from ...results.cells import CellInfo, by_environment, choose, name_quantities
+from ...results.goals import choose_criterion
+from ...results.identification import choose_ranking
 from ...results.log import Band, Log, band_of
 from ...results.tables import environment_notes
 from ...statistics.crossed import Margins
@@ -59,7 +60,8 @@ def draw_difference(
     resolve_log_axes(log, "", {"y": "differences have both signs"})
     check_band(band)
     all_agents = opened.select(None, environments)
-    column = all_agents.column(column)
+    criterion = choose_ranking(all_agents, column)
+    column = criterion.metric
     selected_keys = {cell.key for cell in all_agents.select(agents).cells}
     all_agents, notes = select_drawable(all_agents, column)
 
@@ -87,8 +89,8 @@ def draw_difference(
         _draw_panel(panel, references[environment], bands[environment], opened.colour_order, log, column)
         grid.head(environment)
 
-    quantity = column.replace("_", " ")
-    most_or_least = "largest" if choose_cost_sign(opened.cells, column) < 0 else "least"
+    quantity = name_quantities(references.values(), column)
+    most_or_least = "largest" if criterion.goal == "max" else "least"
     if not reference:
         notes.append(f"Reference: the agent of {most_or_least} mean {quantity} at the end")
     notes += environment_notes(list(references.values()))
@@ -101,7 +103,7 @@ def _choose_reference(
 ) -> CellInfo | None:
     """Return the reference agent's cell on one environment, or None if that agent did not play there."""
     if name is None:
-        sign = choose_cost_sign(cells, column)
+        sign = choose_criterion(cells, column).sign
         means = {
             cell.key: sign * float(run_log.curve(cell, column).mean[-1]) for cell in cells if cell.key in selected_keys
         }
@@ -167,7 +169,7 @@ def _draw_panel(
     default_log_axes = "x" if is_stationary(reference_cell.bound) else ""
     log_t, _ = resolve_log_axes(log, default_log_axes)
     set_time_axis(panel, reference_cell.checkpoints, log_t)
-    quantity = wrap_text(f"{column.replace('_', ' ')} minus that of {reference_cell.agent}", 40)
+    quantity = wrap_text(f"{reference_cell.name_quantity(column)} minus that of {reference_cell.agent}", 40)
     panel.set_ylabel(quantity + _DIRECTION_LABELS[reference_cell.find_cost_sign(column)])
 
     lows = (bands[agent].low for agent in centre_lines)

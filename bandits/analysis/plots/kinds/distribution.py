@@ -9,8 +9,8 @@ import numpy as np
 
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
-from ...results.cells import CellInfo, by_environment, name_units
-from ...results.goals import choose_cost_sign
+from ...results.cells import CellInfo, by_environment, name_quantities, name_units
+from ...results.goals import choose_criterion
 from ...results.log import Log
 from ...results.tables import environment_notes
 from ..bands import check_band, summarise_values
@@ -101,7 +101,7 @@ def draw_distribution(
             f"log x: {nonpositive[0]} has replications without positive {column}; choose others with --agents"
         )
 
-    sign = choose_cost_sign(cells, column)
+    sign = choose_criterion(cells, column).sign
     by_agent = selection.logged_by_agent(column)
     for environment, panel in grid.panels.items():
         panel_cells = sorted(groups[environment], key=lambda cell: sign * float(values[cell.key].mean()))
@@ -110,7 +110,7 @@ def draw_distribution(
         grid.head(environment, format_constants(all_bounds(panel_cells[0], column)[:1]), 0.65)
 
     sample_size = max(len(values[cell.key]) * cell.block for cell in cells)
-    quantity = column.replace("_", " ").capitalize() + format_round(cells, at)
+    quantity = name_quantities(cells, column).capitalize() + format_round(cells, at)
     replications = name_units(cells, sample_size)
     if sample_size > 1:
         replications = f"each of {replications}"
