@@ -3,7 +3,7 @@
 The window is the bandwidth of attention, seen as a kernel smoother. It is learnt for affine functions of several slopes
 L, noise levels sigma and context lengths n. In theory only n L^2 / sigma^2 matters, the "signal" (`window_theory`). The
 control is the best window for one signal, used for all. `window_figure` draws the windows of a run. The results are in
-docs/results/learning-theory.md.
+docs/learning-theory.md.
 """
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial

@@ -4,7 +4,7 @@ Linear attention fails on a cosine, as on every even function. On lines through 
 expected, and on 442 real patients by a little. No layer is needed for lines: least squares in each context is better
 than both.
 
-At full size a small GPT-2 reads the same contexts. The results are in docs/results/learning-theory.md.
+At full size a small GPT-2 reads the same contexts. The results are in docs/learning-theory.md.
 """
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial

@@ -6,7 +6,7 @@ at the end is censored there.
 
 `deep_exploration_tuning` gives each agent six settings, at depth 8 and with another seed. `deep_exploration` plays the
 setting with the fewest episodes on average. Both experiments need torch. The results are in
-docs/results/episodic-rl.md.
+docs/episodic-rl.md.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Four squares of the plane, with a simple encoder (frequency 0.5) and a complex one (8), and MNIST. The controls are
 encoders before training, the pixels themselves, and the pixels' principal components. The results are in
-docs/results/learning-theory.md.
+docs/learning-theory.md.
 """
 
 from typing import Any

@@ -4,7 +4,7 @@ In theory, few samples of a new task are then enough in any dimension, while ran
 images the same holds for tasks about the same digits. On digits that no old task knew, the features are worse than
 random features: the theory promises nothing there.
 
-The results are in docs/results/learning-theory.md.
+The results are in docs/learning-theory.md.
 """
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial

@@ -5,7 +5,7 @@ digits, and digits with a wrong colour. Controls: networks that never saw the da
 steps, and, for the sine, always answering 0. Options of all methods are the best of twenty on other networks.
 
 The full size is the paper's on the sine, and takes more than an hour without a GPU. The results are in
-docs/results/learning-theory.md.
+docs/learning-theory.md.
 
 With ``--images FOLDER`` a ResNet-18 learns your own images in the two studies of images, such as CIFAR-10 with a
 subfolder for each class. Training takes 3000 steps; the paper's hundred epochs are ``--set "*.training=40000"``. We

@@ -15,12 +15,14 @@ import stand_in_t5
 
 from bandits.registry import entries
 
+PAGES_IN_CI = [snippets.ROOT / "README.md"]
+PAGES_IN_CI += [
+    snippets.ROOT / f"docs/{name}.md" for name in ("tutorial", "side-observations", "multi-agent", "contextual")
+]
+
 every_document = pytest.mark.parametrize(
     "document",
-    [
-        pytest.param(path, marks=() if path == snippets.ROOT / "README.md" else pytest.mark.slow)
-        for path in snippets.DOCUMENTS
-    ],
+    [pytest.param(path, marks=() if path in PAGES_IN_CI else pytest.mark.slow) for path in snippets.DOCUMENTS],
     ids=lambda path: str(path.relative_to(snippets.ROOT)),
 )
 

@@ -33,7 +33,8 @@ def list_runs_of_built_in_experiments(page):
 def test_every_run_of_a_results_page_declares_an_experiment(bandits, monkeypatch):
     monkeypatch.setattr("bandits.runs.update.update", stop_before_playing)
     monkeypatch.setattr("bandits.runs.held_out.tune_and_run", stop_before_playing)
-    runs = [run for page in ROOT.glob("docs/results/*.md") for run in list_runs_of_built_in_experiments(page)]
+    pages = [*ROOT.glob("docs/results/*.md"), ROOT / "docs/episodic-rl.md", ROOT / "docs/learning-theory.md"]
+    runs = [run for page in pages for run in list_runs_of_built_in_experiments(page)]
     assert len(runs) > 40
 
     errors = {}
