@@ -30,6 +30,8 @@ def path(text: str) -> str:
 
 def file(text: str) -> Path:
     """Parse the path of a local file, and expand ~."""
+    if "://" in text:
+        raise UsageError(f"expected a local path, got the URI {text}: use a local file, and copy it to or from there")
     return Path(os.path.expanduser(text))  # noqa: PTH111 - as above
 
 

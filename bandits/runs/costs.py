@@ -94,7 +94,7 @@ def predict(
         estimates, measured = measure(jobs, call_isolated, progress)
     estimates = _drop_repeated_profiling(jobs, estimates)
 
-    work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]
+    work = [(job, settings.share_of(job.cell, batch), estimates[i]) for i, job in enumerate(jobs)]
     if missing is not None:
         work = [(job, replications[-missing[job.key] :], estimate) for job, replications, estimate in work]
     seconds = sum(CELL_S + estimate.once + len(replications) * estimate.seconds for _, replications, estimate in work)

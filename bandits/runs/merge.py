@@ -35,9 +35,11 @@ from ..io.store.run_record import RunRecord
 from ..scheduler.run_jobs import total_timing
 from ..simulation.specs import compute_key
 from .code_record import copy_sources
+from .result_files import unpack_result_files
 from .staleness import list_run_inputs
 
 _MAY_DIFFER = {"agents", "environments", "replications", "seed", "summary", "release"}
+_MAY_DIFFER |= {"trials", "against", "about"}  # in the paths of their data; the keys of trials are compared instead
 # Old runs lack these columns.
 _VERSION_COLUMNS = pa.schema([("environment_versions", pa.string()), ("agent_versions", pa.string())])
 _STATUS_COLUMNS = pa.schema([("bound_status", pa.string()), ("upper_bound_status", pa.string())])
@@ -60,11 +62,20 @@ class Merged(NamedTuple):
     missing: int
 
 
+class _Joined(NamedTuple):
+    """The run.json and cells.parquet of a merged run, and the merged key for each original key and offset."""
+
+    record: RunRecord
+    table: pa.Table
+    sources: Mapping[tuple[str, int], str]
+
+
 def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], object] = warnings.warn) -> Merged:
     """Write the replications of several runs of one experiment into a new run folder.
 
-    The runs may differ in their replications, agents, environments and seed. With one seed, the result is the run that
-    one machine would have written, and `resume` plays any missing replications.
+    Simulations may differ in their replications, agents, environments and seed; neural runs, in their replications.
+    With one seed, the result is the run that one machine would have written, and `resume` plays any missing
+    replications.
 
     Args:
         places: Run folders of the parts.
@@ -77,7 +88,54 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     runs = {folder: folder.read_record() for folder in _list_started_runs(places, say)}
     _check_compatible(runs)
     _check_inputs(runs)
+    is_neural = next(iter(runs.values())).is_neural
+    record, table, sources = _join_trials(runs, say) if is_neural else _join_simulations(runs, say)
+    rows = table.to_pylist()
 
+    merged = RunFolder.create(out, record.name, record.with_status("running").entries, table)
+    with merged.locked():
+        for folder in runs:
+            copy_sources(folder, merged)
+        for (key, offset), merged_key in sources.items():
+            _copy_log(runs, key, merged, merged_key, offset)
+        if is_neural:
+            trials = {row["cell"]: row["trial"] for row in rows}
+            record.result_files = unpack_result_files(merged, trials, ())
+
+        gaps = {row["cell"]: missing_ranges(row["replications"], merged.parts(row["cell"])) for row in rows}
+        missing = sum(count for ranges in gaps.values() for _, count in ranges)
+        record.failures = [failure for failure in record.failures if gaps.get(failure["cell"])]
+        record.status = "part" if missing else "complete"
+        merged.write_record(record)
+    return Merged(merged.place, list(gaps), sum(row["replications"] for row in rows) - missing, missing)
+
+
+def _join_trials(runs: Mapping[RunFolder, RunRecord], say: Callable[[str], object]) -> _Joined:
+    """Join neural runs, which must have the same trials. Each run has trained the models that the trials need."""
+    longest = max(runs, key=lambda folder: runs[folder].replications)
+    table = longest.cells()
+    keys = table["cell"].to_pylist()
+    for folder in runs:
+        if set(folder.cells()["cell"].to_pylist()) != set(keys):
+            raise RunFolderError(
+                f"{folder.place} and {longest.place} differ in their trials, data or seed: neural runs can be merged "
+                "if they differ in replications only. 'bandits show A B' reads any runs together"
+            )
+
+    for row in table.filter(pc.equal(table["kind"], "training")).to_pylist():
+        trainings = [folder.read_part_metadata(part) for folder in runs for part in folder.parts(row["cell"])]
+        if len(union(training.get("weights", ()) for training in trainings)) > 1:
+            say(f"{row['trial']} gave the parts different weights: for the results of one machine, use one kind of GPU")
+
+    record = _merge_records(list(runs.values()), dict(zip(keys, keys, strict=True)))
+    record.declaration = runs[longest].declaration
+    record.devices = union(run.devices for run in runs.values())
+    record.notes = union(run.notes for run in runs.values())
+    return _Joined(record, table, {(key, 0): key for key in keys})
+
+
+def _join_simulations(runs: Mapping[RunFolder, RunRecord], say: Callable[[str], object]) -> _Joined:
+    """Join the cells of simulations, and pool their seeds."""
     tables = [folder.cells() for folder in runs]
     parts = [cell for folder, table in zip(runs, tables, strict=True) for cell in read_facts(table, {}, folder.place)]
     record_by_path = {folder.place: record for folder, record in runs.items()}
@@ -101,20 +159,7 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     record.replications = replications
     record.seed = seed if len(sizes) > 1 else int(seed)
     table = pa.Table.from_pylist(rows, pa.unify_schemas([tables[0].schema, _VERSION_COLUMNS, _STATUS_COLUMNS]))
-
-    merged = RunFolder.create(out, record.name, record.with_status("running").entries, table)
-    with merged.locked():
-        for folder in runs:
-            copy_sources(folder, merged)
-        for source, key in sources.items():
-            _copy_log(runs, source.cell, merged, key, source.offset)
-
-        gaps = {row["cell"]: missing_ranges(replications, merged.parts(row["cell"])) for row in rows}
-        missing = sum(count for ranges in gaps.values() for _, count in ranges)
-        record.failures = [failure for failure in record.failures if gaps.get(failure["cell"])]
-        record.status = "part" if missing else "complete"
-        merged.write_record(record)
-    return Merged(merged.place, list(gaps), len(rows) * replications - missing, missing)
+    return _Joined(record, table, {(source.cell, source.offset): key for source, key in sources.items()})
 
 
 def _list_started_runs(places: Sequence[str | Path], say: Callable[[str], object]) -> list[RunFolder]:
@@ -135,8 +180,8 @@ def _check_compatible(runs: Mapping[RunFolder, RunRecord]) -> None:
     reference = max(runs, key=lambda folder: len(plugin_hashes(runs[folder])))  # others may not need every plug-in
     expected = _get_shared_settings(runs[reference])
     for folder, record in runs.items():
-        if record.is_neural:
-            raise RunFolderError(f"{folder.place} is a neural run: only bandit simulations can be merged")
+        if record.is_search:
+            raise RunFolderError(f"{folder.place} holds a search, and cannot be merged: give it a larger --budget")
         if record.stops_when_separated:
             raise RunFolderError(
                 "runs stopped by --until-separated cannot be merged: the stopping time of each depends on its own data"
@@ -323,6 +368,10 @@ def _copy_log(folders: Iterable[RunFolder], key: str, merged: RunFolder, merged_
     source = {part.path: folder for part, folder in parts}
     for part in trim_overlaps(part for part, _ in parts):
         folder = source[part.path]
+        if (tensors := folder.read_tensors(part)) is not None:
+            tensors = tensors.filter(pc.greater_equal(tensors["replication"], part.first))
+            data = encode(tensors, identify_part(key, part.first, part.count))
+            merged.write_tensors(key, part.first, part.count, data)
         if merged_key == key and part.first == part.file_first:
             data = folder.read(part.path)  # the file names its cell and replications, which stay the same
         else:

@@ -6,27 +6,26 @@ The log holds the checksummed originals, which also arrive from a cluster. The u
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePosixPath
 
 from ..errors import RunFolderError
 from ..io.store.run_folder import RunFolder
-from ..scheduler.jobs import AnyCell
 
 _MAX_LABEL = 60  # characters of a trial's label in the name of its folder; Windows limits the length of paths
 
 
-def unpack_result_files(folder: RunFolder, cells: Sequence[AnyCell], earlier: Sequence[str]) -> list[str]:
-    """Write the files of the cells, and return their paths below ``files/``.
+def unpack_result_files(folder: RunFolder, trials: Mapping[str, str], earlier: Sequence[str]) -> list[str]:
+    """Write the files of the trials, and return their paths below ``files/``.
 
     Args:
         folder: The run folder.
-        cells: The cells of the run.
+        trials: The labels of the run's trials, by key.
         earlier: The paths of the last unpacking. Files that the log no longer has are removed.
     """
     paths = []
-    for cell in cells:
-        for path, content in _read_files(folder, cell):
+    for key, label in trials.items():
+        for path, content in _read_files(folder, key, label):
             folder.write(_locate(folder, path), content)
             paths.append(path)
 
@@ -36,14 +35,12 @@ def unpack_result_files(folder: RunFolder, cells: Sequence[AnyCell], earlier: Se
     return paths
 
 
-def _read_files(folder: RunFolder, cell: AnyCell) -> Iterator[tuple[str, bytes]]:
+def _read_files(folder: RunFolder, key: str, label: str) -> Iterator[tuple[str, bytes]]:
     """Yield the path and the content of each file of a cell, one part of the log at a time."""
-    if "trial" not in cell.names:
-        return
-    words = re.findall(r"[A-Za-z0-9_]+", cell.label.replace("(method=", " "))
-    trial_folder = f"{'-'.join(words)[:_MAX_LABEL].rstrip('-')}-{cell.key[:8]}"
+    words = re.findall(r"[A-Za-z0-9_]+", label.replace("(method=", " "))
+    trial_folder = f"{'-'.join(words)[:_MAX_LABEL].rstrip('-')}-{key[:8]}"
 
-    for part in folder.parts(cell.key):
+    for part in folder.parts(key):
         if not folder.read_part_metadata(part).get("result_files"):
             continue
         table = folder.read_tensors(part)

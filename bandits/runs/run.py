@@ -396,15 +396,15 @@ class RunWriter:
         record.status = "running"
         record.failures = []
         earlier_timing = record.timing
-        written_at = started_at
+        next_write_at = started_at + 5.0
 
         def write_timing(outcome: Outcome, *, force: bool = False) -> None:
-            """Write the timing to run.json, at most every five seconds unless forced."""
-            nonlocal written_at
-            if force or time.monotonic() - written_at > 5.0:
+            """Write the timing to run.json: unless forced, at most every five seconds and for 1 % of the time."""
+            nonlocal next_write_at
+            if (now := time.monotonic()) > next_write_at or force:
                 record.timing = total_timing([*earlier_timing.items(), *outcome.timing.items()])
                 folder.write_record(record)
-                written_at = time.monotonic()
+                next_write_at = now + max(5.0, 100 * (time.monotonic() - now))  # a large instance takes a second
 
         _log.info("run %s: %d cells, %s", folder.place, len(cells), self.settings)
         outcome = Outcome()
@@ -454,7 +454,8 @@ class RunWriter:
         if self.record.is_search:
             return
         earlier = self.record.result_files or []
-        paths = unpack_result_files(self.folder, cells, earlier)
+        trials = {cell.key: cell.label for cell in cells if "trial" in cell.names}
+        paths = unpack_result_files(self.folder, trials, earlier)
         if paths or earlier:
             self.record.result_files = paths
 
@@ -498,7 +499,7 @@ class RunWriter:
 
     def _is_incomplete(self, cell: AnyCell) -> bool:
         """Return whether a cell lacks any replication of this run's share."""
-        share = self.settings.share_of(cell)
+        share = self.settings.share_of(cell, self.batch)
         return bool(missing_ranges(share.stop, self.folder.unopened_parts(cell.key), share.start))
 
 

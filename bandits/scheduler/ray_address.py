@@ -40,13 +40,18 @@ def check_address(address: str) -> None:
         remark = " (which is what 'auto' means here)"
         remedy = _START_CLUSTER_HINT
 
+    if target.startswith("ray://"):
+        raise UsageError(
+            f"Ray Client is not supported, got '{target}'{remark}: start the run on a machine of the cluster with "
+            "--ray-address HOST:6379, or send the command there with 'ray job submit'"
+        )
     if target != "auto" and (reason := why_unreachable(target)):
         raise UsageError(f"no Ray cluster answers at '{target}'{remark} ({reason}): {remedy}")
 
 
 def why_unreachable(address: str) -> str | None:
     """Return the reason why HOST:PORT cannot be reached; None if something listens there."""
-    host, _, port = address.removeprefix("ray://").rpartition(":")
+    host, _, port = address.rpartition(":")
     try:
         socket.create_connection((host.strip("[]"), int(port)), timeout=5).close()
     except (OSError, ValueError) as error:
@@ -89,7 +94,7 @@ def use_token(address: str) -> None:
     Raises:
         UsageError: The cluster does not accept us.
     """
-    if address == "auto" or address.startswith("ray://"):  # the control server's address is unknown
+    if address == "auto":  # the control server's address is unknown
         return
 
     explicit_mode = os.environ.get("RAY_AUTH_MODE")

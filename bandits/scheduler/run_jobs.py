@@ -108,7 +108,7 @@ def run_jobs(
     outcome = Outcome()
     missing = []
     for job in jobs:
-        share = settings.share_of(job.cell)
+        share = settings.share_of(job.cell, getattr(job, "batch", None))
         ranges = missing_ranges(share.stop, folder.parts(job.key), share.start)
         progress.add(job.key, job.label, len(share), len(share) - sum(count for _, count in ranges))
         if ranges:

@@ -7,7 +7,7 @@ import os
 import sys
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Literal, cast
 
 from ..errors import UsageError
 from ..numerics.quotas import cpu_quota
@@ -84,9 +84,14 @@ class Settings:
         """The choice of kernels for jobs on a GPU."""
         return Kernels(self.determinism, self.tf32)
 
-    def share_of(self, cell: AnyCell) -> range:
-        """Return the replications of a cell that are to be played: all, or one part's share. No block is cut."""
+    def share_of(self, cell: AnyCell, batch: int | None = None) -> range:
+        """Return the replications of a cell that are to be played: all, or one part's share.
+
+        No block of a summarised log is cut, and no batch of a trial; ``batch`` is the user's choice of its size.
+        """
         k, n = self.part or (1, 1)
+        if self.part and hasattr(cell, "select_part"):
+            return cast(range, cell.select_part(k, n, batch))
         block = getattr(cell, "block", 1)
         blocks = cell.replications // block
         return range(blocks * (k - 1) // n * block, blocks * k // n * block)

@@ -217,13 +217,6 @@ def test_empty_parts_can_be_run_and_merged(bandits):
     assert merge(["1", "2"], "whole").missing == 0
 
 
-def test_neural_runs_are_refused(bandits):
-    assert bandits("run", "gaussian_ddim", "--smoke", "--quiet", "--backend", "serial", "--out", "run").code == 0
-
-    result = bandits("merge", "run", "--out", "whole")
-    assert (result.code, "is a neural run" in result.err) == (2, True)
-
-
 def test_parts_of_another_run_are_refused(tmp_path):
     parts = [run_study(tmp_path / "a", (1, 2)), run_study(tmp_path / "b", (2, 2), STUDY.replace(horizon=60))]
 

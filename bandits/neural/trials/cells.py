@@ -18,6 +18,8 @@ from ...simulation.specs import Spec, compute_key, to_json_data
 from .. import NOISE_VERSION
 from ..training.declared import resolve_settings
 
+AT_ONCE = 64  # replications per batch of a built-in trial that declares none
+
 
 @dataclass(frozen=True)
 class Training:
@@ -66,6 +68,10 @@ class TrainingCell:
     replications: ClassVar[int] = 1
     replays: ClassVar[bool] = False
 
+    def select_part(self, k: int, n: int, batch: int | None) -> range:
+        """Return the only replication: each part of a run needs the model."""
+        return range(1)
+
     def checked(self) -> TrainingCell:
         """Return the same training, after checking its recipe and settings.
 
@@ -112,6 +118,7 @@ class TrialCell:
         keep: Number of replications whose tensors are saved.
         reference: Whether the other trials of the task are compared with this trial. Not part of the key.
         claimed: Whether the claim of the experiment is about this trial. Not part of the key.
+        position: Index among the trials of the experiment. Not part of the key.
     """
 
     trial: Spec
@@ -120,6 +127,7 @@ class TrialCell:
     keep: int = 0
     reference: bool = False
     claimed: bool = False
+    position: int = field(default=0, compare=False)
     replays: ClassVar[bool] = True
 
     @property
@@ -163,6 +171,29 @@ class TrialCell:
     def takes_batches(self) -> bool:
         """Whether one call of ``run`` can compute several replications. A user's class must say so, by ``at_once``."""
         return self.trial.built_in or int(self.attribute("at_once", 1)) > 1
+
+    def choose_batch_size(self, batch: int | None) -> int:
+        """Return the replications per batch, given the user's choice, if any."""
+        if not self.takes_batches:
+            return 1
+        if batch is not None:
+            return max(1, batch)
+        return max(1, int(self.attribute("at_once", AT_ONCE)))
+
+    def select_part(self, k: int, n: int, batch: int | None) -> range:
+        """Return the replications of the k-th of n parts, in whole batches: other batches would round differently.
+
+        Trials with fewer batches than parts take turns, so that a sweep is spread over all parts.
+        """
+        size = self.choose_batch_size(batch)
+        batches = -(-self.replications // size)
+        if batches < n:
+            first = (k - 1 - self.position * batches) % n
+            stop = first + 1
+        else:
+            first = batches * (k - 1) // n
+            stop = batches * k // n
+        return range(self.replications)[first * size : stop * size]
 
     @property
     def had_batches(self) -> bool:

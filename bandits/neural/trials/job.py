@@ -33,6 +33,7 @@ from ..devices import configure_torch, describe, deterministic, torch_device
 from ..global_state import global_state_kept
 from ..replaced_settings import TorchSettings, list_replaced_settings
 from .batch_tables import build_metric_table, build_tensor_table, set_large_folders_aside
+from .cells import AT_ONCE as AT_ONCE
 from .cells import TrialCell
 from .checkpoint_files import CheckpointOwner
 from .early_stopping import Stopped, Until
@@ -46,7 +47,6 @@ if TYPE_CHECKING:
     from .checkpoints import Checkpoint
 
 
-AT_ONCE = 64  # replications per batch of a built-in trial that declares none
 TOLERANCE = 1e-5  # relative tolerance of a metric that is replayed on another device or version of torch
 _GUESS_S = 1.0  # assumed seconds per replication of a trial without ``pilot`` parameters (see `Trial`)
 _QUICK_S = 1.0  # the first batch of a user's trial that takes fewer seconds is rerun, to check reproducibility
@@ -91,11 +91,7 @@ class TrialJob(SpecifiedJob):
     @cached_property
     def at_once(self) -> int:
         """Replications per batch."""
-        if not self.cell.takes_batches:
-            return 1
-        if self.batch is not None:
-            return max(1, self.batch)
-        return max(1, int(self.cell.attribute("at_once", AT_ONCE)))
+        return self.cell.choose_batch_size(self.batch)
 
     @property
     def one_batch(self) -> bool:
