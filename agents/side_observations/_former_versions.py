@@ -64,6 +64,19 @@ class _UnscaledProgram(ProgramPolicy):
         return 1.0
 
 
+# --- release 0.9.0
+
+
+@former_version(2, last_release="0.9.0")
+@keeps_compiled_loop
+class HorizonIndexV2(HorizonIndex):
+    """Takes an arm whose first bounded rewards are equal for an arm without noise, and may never play it again."""
+
+    def __init__(self, problem: Problem, streams: Streams, *, information_weight: float = 4.0) -> None:
+        super().__init__(problem, streams, information_weight=information_weight)
+        self._rule = self._rule._replace(caps_evidence=False)
+
+
 # --- release 0.8.0
 
 

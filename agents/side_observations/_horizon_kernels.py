@@ -37,6 +37,7 @@ class Rule(NamedTuple):
         sweep_every: D.
         own_precision: For each edge, the precision with which the revealed arm observes itself, (E,).
         learns_dispersion: Whether bounded rewards may be less noisy than clicks.
+        caps_evidence: Whether the evidence on an arm is at most what its number of bounded rewards allows.
     """
 
     information_weight: float
@@ -46,6 +47,7 @@ class Rule(NamedTuple):
     sweep_every: int
     own_precision: FloatArray
     learns_dispersion: bool = True
+    caps_evidence: bool = True
 
 
 class State(NamedTuple):
@@ -75,6 +77,7 @@ class Beliefs(NamedTuple):
 
     Attributes:
         mean, precision: m and w.
+        count: n, the precision without the dispersion.
         expected: ``w + u``, in units of the stated precisions.
         entropy: For bounded rewards, the part of ``kl(m, b)`` that does not depend on b.
         full_value: The arm's value at a bar up to m.
@@ -84,6 +87,7 @@ class Beliefs(NamedTuple):
 
     mean: FloatArray
     precision: FloatArray
+    count: FloatArray
     expected: FloatArray
     entropy: FloatArray
     full_value: FloatArray
@@ -113,6 +117,17 @@ def _compute_divergence(rule: Rule, mean: float, entropy: float, bar: Bar) -> fl
     if rule.span:
         return max(entropy - mean * bar.log_level - (1.0 - mean) * bar.log_rest, 0.0)
     return 0.5 * (bar.level - mean) * (bar.level - mean)
+
+
+@inline
+def _compute_evidence(rule: Rule, beliefs: Beliefs, j: int, bar: Bar) -> float:
+    """Return the evidence against arm j's having the mean ``bar``."""
+    mean = beliefs.mean[j]
+    evidence = beliefs.precision[j] * _compute_divergence(rule, mean, beliefs.entropy[j], bar)
+    if rule.span and rule.caps_evidence and beliefs.count[j] < beliefs.precision[j]:  # clicks never exceed the cap
+        most = safe_log(1.0 - mean) - bar.log_rest if bar.level > mean else safe_log(mean) - bar.log_level
+        evidence = min(evidence, beliefs.count[j] * most)
+    return float(evidence)
 
 
 # --- prior and posterior
@@ -175,12 +190,13 @@ def _load_belief(rule: Rule, state: State, beliefs: Beliefs, j: int, rounds: flo
 
     beliefs.mean[j] = mean
     beliefs.precision[j] = precision
+    beliefs.count[j] = precision * noise
     beliefs.expected[j] = expected
     beliefs.full_value[j] = rounds * math.sqrt(variance * precision) * noise / expected
     beliefs.doubt[j] = 1.0
     if mean > state.prior[_SECOND, b]:
         rival = _make_bar(rule, state.prior[_SECOND, b])
-        beliefs.doubt[j] = exp(-precision * _compute_divergence(rule, mean, beliefs.entropy[j], rival))
+        beliefs.doubt[j] = exp(-_compute_evidence(rule, beliefs, j, rival))
 
 
 # --- the index
@@ -189,8 +205,7 @@ def _load_belief(rule: Rule, state: State, beliefs: Beliefs, j: int, rounds: flo
 @inline
 def _compute_value(rule: Rule, beliefs: Beliefs, j: int, bar: Bar) -> float:
     """Return the value of learning the mean of arm j."""
-    divergence = _compute_divergence(rule, beliefs.mean[j], beliefs.entropy[j], bar)
-    evidence = beliefs.precision[j] * divergence if bar.level > beliefs.mean[j] else 0.0
+    evidence = _compute_evidence(rule, beliefs, j, bar) if bar.level > beliefs.mean[j] else 0.0
     return float(beliefs.full_value[j] * exp(-evidence))
 
 

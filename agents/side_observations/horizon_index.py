@@ -9,6 +9,9 @@ information W, the sum of the precisions P of its observations. u is the informa
 - For other rewards, ``kl(p, q) = (p - q)^2 / 2``. All precisions are divided by a noise factor that is estimated as in
   `information_index`, so the noise levels need to be right only relative to each other.
 
+A round is `choose` and `learn_revealed` in _horizon_kernels.py, where `_decide` has the rule. This file holds the
+state.
+
 *Prior.* Its centre c is the average, and ``top`` the maximum, of the posterior means m under the previous prior. Both
 start at 1/2 for bounded rewards, and else at the first observation. The prior is worth the information k:
 
@@ -18,10 +21,14 @@ start at 1/2 for bounded rewards, and else at the first observation. The prior i
 
 So the prior never gives more than one nat of evidence against an arm's being as good as the leader.
 
+*Evidence.* The evidence against an arm's having the mean b is ``e(b) = w kl(m, b)``. Bounded rewards that look steady
+may hide a rare reward at an end of the range. So with ``n = w dispersion``, about the number of observations, e(b) is
+at most ``n ln((1 - m) / (1 - b))`` for b > m, and ``n ln(m / b)`` for b < m. That is the evidence of n equal rewards.
+
 *Index.* Let L rounds remain. If the alternative pays the *bar* b, then learning the mean of arm j, and playing arm i,
 are worth
 
-    value[j] = information_weight (L / K) sqrt(v / w) exp(-w kl(m, max(m, b))) w / (w + u)
+    value[j] = information_weight (L / K) sqrt(v / w) exp(-e(max(m, b))) w / (w + u)
     worth[i] = m[i] + sum over the j that i reveals of value[j] Q[i, j] / (w + u + Q[i, j])
 
 For bounded rewards ``v = y (1 - y)`` with ``y = (m + top) / 2``, and else v = 1. Each term is multiplied by the
@@ -31,7 +38,7 @@ edges, this is close to KL-UCB with the level ``ln(L / (K n))``.
 Q is P, except on an edge that observes the leader more precisely than the leader itself does. That excess is worth
 paying for only while the lead is in doubt, or regret would grow as T^(2/3). With the second largest posterior mean s,
 
-    Q[i, j] = P[j, j] + q (P[i, j] - P[j, j]),    q = exp(-w kl(m, s))        if m > s and P[i, j] > P[j, j]
+    Q[i, j] = P[j, j] + q (P[i, j] - P[j, j]),    q = exp(-e(s))        if m > s and P[i, j] > P[j, j]
 
 *Decision.* The agent plays the candidate with the largest index, and holds that arm for ``1 + pulls // 10`` rounds.
 A *sweep* refits the prior, and takes as candidates the ``3 D + 5`` arms that are worth most at the last decision's
@@ -72,7 +79,7 @@ from ._side_information import compute_precisions, draw_tie_breakers, read_noise
 __all__ = ["HorizonIndex"]
 
 
-@register_agent("horizon_index", source="this project", version=2)
+@register_agent("horizon_index", source="this project", version=3)
 @keeps_compiled_loop
 class HorizonIndex(CapturedKernels):
     """Horizon index: plays the arm whose reward and side observations are worth most for the rounds that remain.

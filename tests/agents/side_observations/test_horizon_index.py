@@ -76,6 +76,13 @@ class ReferenceIndex:
     def compute_divergence(self, p, q):
         return rel_entr(p, q) + rel_entr(1 - p, 1 - q) if self.range else (p - q) ** 2 / 2
 
+    def compute_evidence(self, m, w, bar):
+        evidence = w * self.compute_divergence(m, bar)
+        if not self.range:
+            return evidence
+        with np.errstate(divide="ignore"):
+            return np.minimum(evidence, w * self.dispersion * np.log(np.maximum((1 - m) / (1 - bar), m / bar)))
+
     def compute_posterior(self):
         w = self.information / self.noise + self.k
         return (self.information / self.noise * self.x + self.k * self.c) / w, w
@@ -98,8 +105,8 @@ class ReferenceIndex:
         y = (m + self.top) / 2
         v = y * (1 - y) if self.range else 1.0
         rounds = self.weight * (HORIZON + 1 - t) / self.n_arms
-        value = rounds * np.sqrt(v / w) * np.exp(-w * self.compute_divergence(m, np.maximum(m, bar))) * w / (w + u)
-        doubt = np.exp(-w * self.compute_divergence(m, np.minimum(m, self.second)))
+        value = rounds * np.sqrt(v / w) * np.exp(-self.compute_evidence(m, w, np.maximum(m, bar))) * w / (w + u)
+        doubt = np.exp(-self.compute_evidence(m, w, np.minimum(m, self.second)))
         counted = precisions - (1 - doubt) * np.maximum(precisions - np.diag(precisions), 0)
         return m + (self.firing * counted / (w + u + counted)) @ value
 
@@ -109,6 +116,7 @@ class ReferenceIndex:
 
 
 WIDE_RANGE = environment("reward_sequence", rewards=[[2, 7, 5], [6, 4, 7], [5, 6.5, 3.1], [6.8, 5, 6]], repeat=75)
+STEADY = environment("arms", family="clipped_gaussian", means=[0.3, 0.42, 0.2, 0.35, 0.25], sd=0.01)
 RATES = environment("bernoulli_side_observations", means=[0.1, 0.03, 0.2, 0.05, 0.4], graph="cycle")
 PROBLEMS = {
     "mixed noise": (WORKED_INSTANCES["E10"], 0),
@@ -117,6 +125,8 @@ PROBLEMS = {
     "rates": (RATES, 0),
     "rates, delayed": (RATES, 4),
     "rewards from 2 to 7": (environment("graph_feedback", of=WIDE_RANGE, graph="star"), 0),
+    "steady rewards, no self-loop": (environment("graph_feedback", of=STEADY, graph="cycle", self_loops=False), 0),
+    "steady rewards, delayed": (environment("graph_feedback", of=STEADY, graph="star"), 3),
     "Gaussian, no graph": (environment("gaussian", means=[0.3, 0.7, 0.5], sd=[1.5, 0.4, 0.8]), 0),
     "Bernoulli, no graph": (environment("bernoulli", means=[0.3, 0.7, 0.6]), 0),
     "few candidates": pytest.param(
