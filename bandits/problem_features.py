@@ -23,7 +23,7 @@ class Feature(Enum):
         fields: Names of the fields of `Problem` that state the feature.
     """
 
-    ARMS = "arms", ("n_arms", "arm_names")
+    ARMS = "arms", ("n_arms", "arm_names", "allows_idle")
     REWARD_LAW = (
         "a known law of rewards",
         ("noise_sd", "noise_is_nominal", "reward_range", "family", "family_parameter", "extra_names"),
@@ -34,7 +34,7 @@ class Feature(Enum):
 
     MULTI_AGENT = (
         "multi-agent bandits",
-        ("n_learners", "network", "design", "bandit", "play_in_turn", "context_per_learner", "allows_idle", "inbox"),
+        ("n_learners", "network", "design", "bandit", "play_in_turn", "context_per_learner", "inbox"),
     )
     ARRIVING_LEARNERS = "learners that arrive one at a time", ("arriving_learner", "arrival_share")
     EPISODES = "episodes", ("episode",)

@@ -41,7 +41,7 @@ class Consensus(Family, ArmNoise, ABC):
 
     Args:
         r: Size of the groups of peers, who know that they share a bandit, and mix only with each other. Default: all
-            learners if there is one bandit, else ``peers`` of the environment.
+            learners if there is one bandit, else ``peers`` of the environment. With ``own_share=0``, all learners mix.
 
     Attributes:
         statistics: Pulls and sums of rewards, shape (N, 2, K, B).
@@ -57,7 +57,7 @@ class Consensus(Family, ArmNoise, ABC):
     def __init__(self, problem: Problem, streams: Streams, *, r: int | None = None) -> None:
         checks.at_least("r", r, 1, "it is the size of a peer group", optional=True)
         design = require_field(problem.design, "design")
-        members = _find_peers(design, r)
+        members = None if design.has_common_objective else _find_peers(design, r)
         network = require_field(problem.network, "network")
         self.mixer = network.mixer(members)
         self.n = self.mixer.size[:, None, None].astype(np.float64)
@@ -70,7 +70,7 @@ class Consensus(Family, ArmNoise, ABC):
         self._may_be_cut_off = self._expects_outages(network)
 
         if members is None:
-            n_peers = design.group_size
+            n_peers = design.group_by_objective().group_size
         else:
             n_peers = (members >= 0).sum(axis=1)
         self.remarks = [
@@ -78,6 +78,8 @@ class Consensus(Family, ArmNoise, ABC):
             "average within their connected parts only"
             for i in np.flatnonzero(self.mixer.size < n_peers)[:1]
         ]
+        if design.has_common_objective and r is not None and r < network.n_learners:
+            self.remarks.append(f"r={r} is ignored: with own_share=0, the objective is the average of all learners")
         if "splits" in network.faults:
             self.remarks.append(
                 "during a split, each part counts its rewards as if all peers had contributed, and explores too "

@@ -43,7 +43,7 @@ class Centralised:
 
     Args:
         learner: The agent that plays each bandit, by name or as ``agent(...)``.
-        pooled: Let one copy play for all learners, even if their bandits differ.
+        pooled: Let one copy play for all learners, even if their bandits differ. ``own_share=0`` implies this.
     """
 
     layer = Layer(
@@ -68,7 +68,7 @@ class Centralised:
         self, problem: Problem, streams: Streams, *, learner: Spec | str = "imed", pooled: bool = False
     ) -> None:
         bandit = require_field(problem.bandit, "bandit")
-        if pooled:
+        if pooled or (problem.design is not None and problem.design.has_common_objective):
             bandit = np.zeros_like(bandit)
         self._action = np.empty((bandit.size, streams.size), dtype=np.int64)
         self._arriving = None

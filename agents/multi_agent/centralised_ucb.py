@@ -53,8 +53,11 @@ class CentralisedUCB(ArmNoise):
         self.stagger = stagger
 
         self._bandit = require_field(problem.bandit, "bandit")
+        design = require_field(problem.design, "design")
+        if design.has_common_objective:
+            self._bandit = np.zeros_like(self._bandit)
         self._play = require_field(problem.play_in_turn, "play_in_turn") if stagger else None
-        rank = require_field(problem.design, "design").rank
+        rank = design.group_by_objective().rank
         self._turns = [np.flatnonzero(rank == q) for q in range(int(rank.max()) + 1)]
 
         shape = (int(self._bandit.max()) + 1, problem.n_arms, streams.size)

@@ -41,7 +41,7 @@ class FullSharing(CentralisedUCB):
         super().__init__(problem, streams, alpha=alpha)
         self._network = require_field(problem.network, "network")
         # number of other learners of the same bandit
-        self._others = require_field(problem.design, "design").group_size[:, None] - 1
+        self._others = require_field(problem.design, "design").group_by_objective().group_size[:, None] - 1
         self._is_gaussian = problem.noise_sd is not None
         self.remarks = self._network.describe_bypass(hears_lies=True)
 

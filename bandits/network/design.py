@@ -14,21 +14,28 @@ class Design:
     Args:
         bandit: The bandit that each learner learns, shape (N,).
         most_peers: Largest allowed group of learners who know each other; None for no limit.
+        has_common_objective: Whether the bandits differ, but every learner's regret is measured on the average of all
+            learners' means, as in a federated bandit.
 
     Attributes:
         n_bandits: Number of bandits M.
-        most_peers: As given.
+        most_peers, has_common_objective: As given.
         rank: Rank of each learner among the learners of its bandit, from 0, shape (N,).
         group_size: Number of learners with the same bandit, including the learner itself, shape (N,).
     """
 
-    def __init__(self, bandit: IntArray, most_peers: int | None = None) -> None:
+    def __init__(self, bandit: IntArray, most_peers: int | None = None, has_common_objective: bool = False) -> None:
         self.most_peers = most_peers
         self.n_bandits = int(bandit.max()) + 1
+        self.has_common_objective = has_common_objective and self.n_bandits > 1
         self._by_bandit = np.argsort(bandit, kind="stable")  # the learners, sorted by bandit and then by rank
         self._first = np.searchsorted(bandit[self._by_bandit], bandit)  # start of each learner's bandit in that order
         self.rank = np.argsort(self._by_bandit) - self._first
         self.group_size = np.bincount(bandit)[bandit].astype(np.int64)
+
+    def group_by_objective(self) -> Design:
+        """Return the design for agents that pool rewards: with a common objective, all learners count as one bandit."""
+        return Design(np.zeros_like(self.rank)) if self.has_common_objective else self
 
     def groups(self, r: int) -> IntArray:
         """Split the learners of each bandit into groups of r, in order of rank. The last group may be smaller.

@@ -14,7 +14,7 @@ from bandits.protocol import Feedback, IntArray
 from ._inner import Arrival, ArrivingLearners
 from ._objective import MixedObjective
 from .collaborative import Collaborative
-from .multi_agent import MultiAgent
+from .multi_agent import MultiAgent, differs_from_first_version
 
 
 @former_version(1, last_release="0.4.0")
@@ -50,9 +50,17 @@ class _ArrivingLearnersV1(ArrivingLearners):
         return [self._play(bandit, t, arm) for bandit in range(len(self.environments))]
 
 
-@former_version(1, last_release="0.6.0")
-class MultiAgentV1(MultiAgent):
-    """Version 1: an arriving learner is told the whole horizon, and its play is a step of every bandit.
+@former_version(2, last_release="0.9.0")
+class MultiAgentV2(MultiAgent):
+    """Version 2: agents are not told that ``own_share=0`` gives all learners one objective, and so do not pool them."""
+
+    differs_between_versions = staticmethod(differs_from_first_version)
+    _declares_objective = False
+
+
+@former_version(1, of=MultiAgent, last_release="0.6.0")
+class MultiAgentV1(MultiAgentV2):
+    """As version 2, and an arriving learner is told the whole horizon, and its play is a step of every bandit.
 
     Also, users are matched with learners by position, each learner of `jumping` has its own change points, and
     ``own_share`` always measures regret against the best arm of each round.

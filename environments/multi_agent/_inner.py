@@ -31,7 +31,9 @@ from ._idle_bandits import keep_state
 from ._sharing import get_innermost_environment
 
 Arrival = Literal["all", "random", "cyclic", "users"]
-_UNCHANGED_BY_PLAYS = ("bandits.environments.stochastic.", "bandits.environments.contextual.")
+_UNCHANGED_BY_PLAYS = tuple(
+    f"bandits.environments.{name}." for name in ("stochastic", "contextual", "side_observations")
+)
 
 
 class InnerBandits(Bandits):
@@ -63,7 +65,7 @@ class InnerBandits(Bandits):
         """Set ``problem`` from the environments' problems. Call this again whenever those problems change."""
         problems = [environment.problem for environment in self.environments]
         first = problems[0]
-        changes: dict[str, Any] = {"n_items": None}
+        changes: dict[str, Any] = {"n_items": None, "allows_idle": False}
         if first.context is not None:
             changes["context"] = _merge_contexts([problem.context for problem in problems if problem.context])
         if first.absent is not None:
@@ -156,8 +158,15 @@ class InnerBandits(Bandits):
 class SimultaneousLearners(InnerBandits):
     """All learners play in every round, each in its own environment. Arrays get an axis of learners: (.., N, B)."""
 
-    def __init__(self, streams: Streams, environments: Sequence[Environment], bandit: IntArray) -> None:
+    def __init__(
+        self,
+        streams: Streams,
+        environments: Sequence[Environment],
+        bandit: IntArray,
+        own_streams: Sequence[LearnerStreams],
+    ) -> None:
         super().__init__(streams, environments, bandit, np.arange(bandit.size))
+        self._own_streams = own_streams
         self._early_feedback: dict[int, Feedback] = {}  # by learner
 
     def _combine(self, arrays: Sequence[NDArray[Any]]) -> NDArray[Any]:
@@ -165,11 +174,11 @@ class SimultaneousLearners(InnerBandits):
 
     def read_problems(self) -> None:
         super().read_problems()
-        # A plain class skips the step of an idle learner. A class on arrays takes a step, which must change nothing.
-        inner_class = type(get_innermost_environment(self.environments[0]))
-        has_graph = self.problem.has_side_observations
-        self._skips_steps = is_plain_environment(inner_class) and not has_graph
-        allows_idle = self._skips_steps or (inner_class.__module__.startswith(_UNCHANGED_BY_PLAYS) and not has_graph)
+        # A plain class skips the step of an idle learner, and a class with `allows_idle` gets the arm -1. Any other
+        # class takes a step, which must change nothing.
+        inner = get_innermost_environment(self.environments[0])
+        self._skips_steps = is_plain_environment(type(inner)) or inner.problem.allows_idle
+        allows_idle = self._skips_steps or type(inner).__module__.startswith(_UNCHANGED_BY_PLAYS)
         self.problem = self.problem.replace(context_per_learner=True, allows_idle=allows_idle)
 
     def observe(self, t: int) -> FloatArray | None:
@@ -193,10 +202,21 @@ class SimultaneousLearners(InnerBandits):
         return attach_extras(self._add_observations(feedbacks, list(action)), extras, action.shape)
 
     def step_some(self, t: int, action: IntArray) -> Feedback:
-        if self._skips_steps:
+        if self._skips_steps and not self.problem.has_side_observations:
             return self.step(t, action)
+
+        # A graph needs an arm. The streams tell the environment inside the graph where to take no step.
+        is_idle = action < 0
         any_arm = 0 if self.problem.absent is None else self.problem.absent(t).argmin(axis=0)
-        return self.step(t, np.where(action < 0, any_arm, action))
+        for streams, is_learner_idle in zip(self._own_streams, is_idle, strict=True):
+            streams.is_idle = is_learner_idle
+        feedback = self.step(t, np.where(is_idle, any_arm, action))
+        for streams in self._own_streams:
+            streams.is_idle = None
+
+        if isinstance(feedback, SparseFeedback) and feedback.lists is not None:
+            feedback.lists.count[is_idle] = 0
+        return feedback
 
     def collect_columns(self, t: int) -> dict[str, NDArray[Any]]:
         logs = [inner.log(t) for inner in self.environments if supports(inner, SupportsLogColumns)]

@@ -77,6 +77,7 @@ class Team(BaseEnvironment):
     """
 
     naming_parameters = ("learner_names",)
+    _has_common_objective = False
 
     def __init_subclass__(cls) -> None:
         inherit_descriptions(cls)
@@ -148,7 +149,7 @@ class Team(BaseEnvironment):
             self.note = "Each replication has a network of its own."
         elif not isinstance(network, str):
             self.note = _describe_network(self.network.gossip)
-        self._design = Design(self.bandit, peers)
+        self._design = Design(self.bandit, peers, self._has_common_objective)
         self.problem = self._describe_problem()
 
         self._total_regret = np.zeros((n_learners, streams.size))

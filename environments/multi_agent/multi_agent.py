@@ -81,7 +81,7 @@ _SEVERAL_BANDITS = Layer(
 )
 
 
-@register_environment("multi_agent", source="this project", version=2)
+@register_environment("multi_agent", source="this project", version=3)
 class MultiAgent(Team):
     """Learners on any environment: N learners play M instances of it, and communicate over a network or a server.
 
@@ -97,7 +97,8 @@ class MultiAgent(Team):
             ``user()`` and an attribute ``n_users``.
         own_share: Personalisation: regret is measured on a mix of means, with this weight on a learner's own means and
             the rest on the average over all learners. Rewards stay the learner's own. Adversarial bandits keep their
-            benchmark, the best fixed arm.
+            benchmark, the best fixed arm. With 0, the federated bandit, consensus and centralised agents pool all
+            learners.
         users: Filled in from the names of the learners if ``arrival="users"``, where names decide the results.
     """
 
@@ -110,13 +111,12 @@ class MultiAgent(Team):
     layer = Layer("multi_agent", BATCHED_FEEDBACK | RESULTS)
     _learner_streams = LearnerStreams
     _arriving_learners = ArrivingLearners
+    _declares_objective = True
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
-        """Return whether learners arrive, share random change points, or mix the rewards of adversaries."""
-        inner = get_innermost_class(parameters["of"])
-        mixes_adversaries = parameters["own_share"] < 1 and is_adversarial(inner)
-        return parameters["arrival"] != "all" or issubclass(inner, Jumping) or mixes_adversaries
+        """Return whether the learners have a common objective, or version 1 differs from version 2."""
+        return parameters["own_share"] == 0 or differs_from_first_version(parameters)
 
     @staticmethod
     def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
@@ -160,6 +160,7 @@ class MultiAgent(Team):
         max_exchanges: int = 1,
     ) -> None:
         self._own_share = checks.within("own_share", own_share, "[0, 1]")
+        self._has_common_objective = own_share == 0 and self._declares_objective
         self._specs = _specify_bandits(of, n_bandits, per_bandit, assignment)
         self._seed = streams.seed
         self._planned_horizon = 1
@@ -237,7 +238,8 @@ class MultiAgent(Team):
             return stationary
 
         by_learner = [by_bandit[m] if learner == m else build(m, learner) for learner, m in enumerate(bandit.tolist())]
-        return SimultaneousLearners(streams, by_learner, bandit)
+        own_streams = [get_streams(m, learner) for learner, m in enumerate(bandit.tolist())]
+        return SimultaneousLearners(streams, by_learner, bandit, own_streams)
 
     def _check_arrivals(self) -> None:
         inner = get_innermost_class(self._specs[0])
@@ -397,6 +399,13 @@ class MultiAgent(Team):
 
     def upper_bound_of(self, agent: Agent) -> float | None:
         return super().upper_bound_of(agent) if self._own_share == 1 else None
+
+
+def differs_from_first_version(parameters: Mapping[str, Any]) -> bool:
+    """Return whether learners arrive, share random change points, or mix the rewards of adversaries."""
+    inner = get_innermost_class(parameters["of"])
+    mixes_adversaries = parameters["own_share"] < 1 and is_adversarial(inner)
+    return parameters["arrival"] != "all" or issubclass(inner, Jumping) or mixes_adversaries
 
 
 def _find_users_of_nodes(parameters: Mapping[str, Any]) -> tuple[str, ...] | None:

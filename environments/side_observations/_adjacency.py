@@ -18,7 +18,7 @@ from bandits.simulation.specs import Spec
 
 from ._inner_step import InnerStep
 
-_LANES = 2
+_LANES = 4  # one for each way to play in `_play_rounds`
 _MAX_PLAYED_ROUNDS = 10_000  # a test copy then skips to the horizon, so that the check takes less than a second
 
 
@@ -65,7 +65,7 @@ def list_frozen_graph_warnings(of: Spec, seed: int, horizon: int) -> list[str]:
 
 
 def _play_rounds(of: Spec, inner: Environment, horizon: int) -> Iterator[None]:
-    """Play the arms in turn, and yield in each round before the play."""
+    """Play the arms in turn, at random, in one block each, and the best arm. Yield in each round before the play."""
     step = InnerStep(of, inner)
     outcomes = find_outcomes(inner, of.label, _LANES)
     observe = method(inner, "observe")
@@ -73,12 +73,17 @@ def _play_rounds(of: Spec, inner: Environment, horizon: int) -> Iterator[None]:
         inner.begin(horizon)
 
     problem = inner.problem
+    n_arms = problem.n_arms
+    stream = Streams(0, 1).agent
     for t in (*range(1, min(horizon, _MAX_PLAYED_ROUNDS)), horizon):
         if observe is not None:
             observe(t)
         yield
 
-        arm = t % problem.n_arms if problem.absent is None else problem.absent(t).argmin(axis=0)
-        _, rewards = outcomes(t)
+        means, rewards = outcomes(t)
+        arm = np.array([t % n_arms, stream.integers(t, n_arms)[0], (t - 1) * n_arms // horizon, means[:, -1].argmax()])
+        if problem.absent is not None:
+            absent = np.broadcast_to(problem.absent(t), rewards.shape)
+            arm = np.where(absent[arm, np.arange(_LANES)], absent.argmin(axis=0), arm)
         if step.exists:
-            step.play(t, np.full(_LANES, arm), rewards)
+            step.play(t, arm, rewards)

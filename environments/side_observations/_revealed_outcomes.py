@@ -118,7 +118,8 @@ class RevealedOutcomes(OnGraph):
 
         is_checked = self._checks_regret and t <= _CHECKED_ROUNDS
         gap = play_outcomes(means, means, action, absent).regret if is_checked else None  # step may change the means
-        feedback = self._inner_step.play(t, action, rewards)
+        arm = np.where(self._mark_playing(), action, -1) if self._inner.problem.allows_idle else action
+        feedback = self._inner_step.play(t, arm, rewards)
         regret = feedback.regret
         if self._inner_step.counts_reward:
             self._replace_reward(action, feedback.reward)
@@ -147,7 +148,7 @@ class RevealedOutcomes(OnGraph):
             self._inner_step.warn_if_change_is_unread()
 
     def _mark_playing(self) -> BoolArray:
-        """Return the replications in which the environment takes a step: all, unless another bandit's learner plays."""
+        """Return the replications in which the environment takes a step: all in which its learner plays."""
         if self._learner_streams is None or self._learner_streams.is_idle is None:
             return np.ones(self._lanes.size, dtype=np.bool_)
         return ~self._learner_streams.is_idle

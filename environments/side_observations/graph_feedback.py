@@ -221,7 +221,7 @@ class GraphFeedback:
         """Add the graph to the inner problem. A round reveals one row of a table, so ``n_items`` is dropped."""
         problem = self._inner.problem
         names = choose_arm_names(problem.arm_names, self._arm_names)
-        self._rounds.set_problem(problem.replace(n_items=None, arm_names=names))
+        self._rounds.set_problem(problem.replace(n_items=None, arm_names=names, allows_idle=False))
 
     # --- set-up
 

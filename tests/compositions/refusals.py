@@ -52,7 +52,7 @@ REASONS = {
     "learner must be a single-learner agent": lambda case: case.wrapper and case.agent == "learner",
     "is a multi-agent algorithm": lambda case: case.wrapper == "each_observation" and case.agent == "learner",
     "can sit out a round only if the environment declares allows_idle": lambda case: (
-        case.idles and case.learners and (case.environment == "arrays" or case.graph or case.has_arrivals)
+        case.idles and case.learners and (case.environment == "arrays" or case.has_arrivals)
     ),
     "plays its learners in turn, each with its reward at once and nothing else": lambda case: (
         plays_in_turn(case) and (case.is_delayed or case.graph or has_round_info(case))
