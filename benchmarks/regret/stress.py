@@ -7,7 +7,11 @@ noise, the size or the ties, and is played with each kind of feedback. For each 
 median and the worst ratio of its mean regret to that of the best control in the same cell, and a high quantile of the
 regret of single runs. Each kind of control includes the kinds before it: controls with their defaults, controls that
 are tuned for each cell on another seed, and KL-UCB for the rounds that remain, with its default and tuned. The
-recommended agents are never tuned. Contextual controls get standardised features. ``--all`` prints every cell.
+recommended agents are never tuned. Contextual controls get standardised features. A setting's further agents have a
+row only for the strongest kind; ``--all`` prints every cell.
+
+Means of few replications miss rare long mistakes. So a second table has the share of many replications that are
+*stuck* in the condition "adverts": they lose 90 % of the smallest gap, or more, in the mean round of the second half.
 """
 
 import argparse
@@ -28,7 +32,8 @@ from tuned_controls import (
     tune_width,
 )
 
-from bandits import Context, Feedback, Problem, agent, environment, register_environment
+from bandits import Context, Feedback, Problem, agent, environment, register_environment, simulate
+from bandits.cli.catalogue import RECOMMENDED_AGENTS
 from bandits.numerics.kernels import inner_products
 from bandits.protocol import FloatArray
 from bandits.simulation.outcomes import play_outcomes
@@ -37,6 +42,9 @@ from bandits.simulation.specs import Spec
 SEED = 8200  # had no part in the design of any agent
 QUANTILE = 0.99
 SLOW_AGENTS = ("stacked_ucb",)  # play with immediate feedback only
+ADVERTS = "adverts"  # the condition with skewed two-point rewards
+STUCK_HORIZON = 10_000
+STUCK_REPLICATIONS = {"stacked_ucb": 100, "hashed_ucb": 100}  # for other agents, 1,000
 LATE_REWARDS = {"immediate": {}, "delay 100": {"delay": 100}, "batches of 200": {"batch_every": 200}}
 LATE_MESSAGES = {
     "immediate": {},
@@ -157,6 +165,38 @@ class StressScores:
         return play_outcomes(*self.outcomes(t), action)
 
 
+@register_environment("stress_adverts")
+class StressAdverts:
+    """Five adverts, which have a fixed cost, and earn 10 for a rare click.
+
+    Args:
+        has_context: Show a uniform feature that says nothing of the rewards.
+        standardised: The feature has the variance 1.
+    """
+
+    costs = np.array([[0.1], [0.2], [0.3], [0.4], [0.5]])
+    rates = np.array([[0.02], [0.03], [0.05], [0.1], [0.06]])
+    smallest_gap = 0.4
+
+    def __init__(self, streams, *, has_context: bool = False, standardised: bool = False):
+        self.streams = streams
+        self.unit = 3.0**0.5 if standardised else 1.0
+        self.means = np.repeat(10.0 * self.rates - self.costs, streams.size, axis=1)
+        context = Context(n_features=2, per_arm=False) if has_context else None
+        self.problem = Problem(n_arms=5, context=context, reward_range=(-0.5, 9.9))
+
+    def observe(self, t):
+        if self.problem.context is None:
+            return None
+        return np.vstack([self.unit * (2.0 * self.streams.context.uniform(t) - 1.0), np.ones(self.streams.size)])
+
+    def outcomes(self, t):
+        return self.means, 10.0 * (self.streams.reward.uniforms(t, 5) < self.rates) - self.costs
+
+    def step(self, t, action):
+        return play_outcomes(*self.outcomes(t), action)
+
+
 def build_unequal_noise(n_arms):
     """Return Gaussian arms whose noise levels range from 0.1 to 3."""
     return environment("gaussian", n_arms=n_arms, prior="uniform", sd=np.geomspace(0.1, 3.0, n_arms))
@@ -183,6 +223,7 @@ def build_side_information(seed):
         "rates near 1": (on_graph("bernoulli", prior="uniform:0.95,1"), 0.15),
         "bounded scores": (environment("graph_feedback", of=environment("stress_scores"), graph=draw_graph()), 0.05),
         "unequal noise": (environment("graph_feedback", of=build_unequal_noise(12), graph=draw_graph()), 1.0),
+        ADVERTS: (environment("graph_feedback", of=environment("stress_adverts"), graph=[[0, 1]]), 2.0),
     }
     controls = ("lp_thompson", "pooled_thompson", "thompson_gaussian", "thompson_beta")
     recommended = (agent("horizon_index"), agent("information_index"), agent("information_index", exploration="light"))
@@ -210,6 +251,7 @@ def build_multi_agent(seed):
         "ties": (environment("collaborative", n_learners=12, means=tied), 0.5),
         "one bandit, karate club": (team(n_learners=34, n_bandits=1, network=karate_club), 0.5),
         "unequal noise": (environment("multi_agent", of=build_unequal_noise(10), n_learners=12, n_bandits=3), 1.0),
+        ADVERTS: (environment("multi_agent", of=environment("stress_adverts"), n_learners=3), 2.0),
     }
     controls = ("thompson_beta", "thompson_gaussian", "gossip", "consensus_thompson")
     recommended = (agent("sharing_ucb"), agent("clustered_thompson"))
@@ -234,6 +276,7 @@ def build_contextual(seed):
         "arms far apart": ({"context_share": 0.3, "sd": 0.1}, 0.1),
     }
     conditions = {name: (environment("stress_contexts", **given), noise) for name, (given, noise) in changes.items()}
+    conditions[ADVERTS] = (environment("stress_adverts", has_context=True), 2.0)
     recommended = (
         agent("linucb_auto"),
         agent("linucb_auto", prior="fitted"),
@@ -277,6 +320,19 @@ def measure_cells(setting):
                     yield Cell(name, kind, f"{condition}, {feedback}", best, ours, controls[best])
 
 
+def summarise_stuck(setting, player):
+    """Return the second table's row for an agent. In a team, the mean regret of the learners counts."""
+    instance, _ = setting.conditions[ADVERTS]
+    replications = STUCK_REPLICATIONS.get(player.name, 1000)
+    rounds = [STUCK_HORIZON // 2, STUCK_HORIZON]
+    sizes = {"horizon": STUCK_HORIZON, "replications": replications, "checkpoints": rounds}
+    log = simulate(instance, player, seed=setting.sample.seed, **sizes)
+
+    half, full = (log.to_pandas(at=t)["regret"].to_numpy() / instance.given.get("n_learners", 1) for t in rounds)
+    is_stuck = full - half > 0.9 * StressAdverts.smallest_gap * STUCK_HORIZON / 2
+    return f"| `{player.label}` | {full.mean():.0f} | {100 * is_stuck.mean():.1f} % of {replications:,} |"
+
+
 def describe_cell(cell):
     return f"{cell.ratio} of `{cell.control}`: {cell.condition}"
 
@@ -308,6 +364,7 @@ def main():
 
     print(f"| agent | controls | median ratio | cells won, lost | {100 * QUANTILE:g} % quantile | worst ratio |")
     print("|---|---|--:|--:|--:|---|")
+    stuck_rows = []
     for name in options.settings:
         rows = {}
         setting = SETTINGS[name](options.seed)
@@ -318,11 +375,19 @@ def main():
                 parser.error(f"{name} has no condition {unknown.pop()!r}: use one of {list(setting.conditions)}")
             setting = setting._replace(conditions={key: setting.conditions[key] for key in options.only})
         for cell in measure_cells(setting):
-            rows.setdefault((cell.agent, cell.kind), []).append(cell)
+            rows.setdefault(cell.agent, {}).setdefault(cell.kind, []).append(cell)
             if options.all:
                 print(f"  {cell.agent}, {cell.kind} controls: {describe_cell(cell)}", flush=True)
-        for cells in rows.values():
-            print(summarise_cells(cells))
+        first, *further = ([*by_kind.values()] for by_kind in rows.values())
+        for cells in (*first, *(kinds[-1] for kinds in further)):
+            print(summarise_cells(cells), flush=True)
+        if ADVERTS in setting.conditions:
+            stuck_rows += [
+                summarise_stuck(setting, one) for one in setting.recommended if one.name in RECOMMENDED_AGENTS
+            ]
+
+    if stuck_rows:
+        print("\n| agent | regret | stuck |\n|---|--:|--:|", *stuck_rows, sep="\n")
 
 
 if __name__ == "__main__":
