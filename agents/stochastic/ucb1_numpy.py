@@ -19,6 +19,7 @@ import numpy as np
 from bandits import Feedback, Problem, Streams, register_agent
 from bandits.numerics.kernels import log
 from bandits.protocol import FloatArray, IntArray
+from bandits.simulation.cell import agent_gets_notes
 
 __all__ = ["UCB1NumPy"]
 
@@ -75,7 +76,7 @@ def choose_scale(problem: Problem, scale: float | None) -> float | FloatArray:
     if problem.noise_sd is not None:
         return problem.noise_sd
 
-    if problem.reward_range is None:
+    if problem.reward_range is None and not agent_gets_notes.get():  # a run has its own note on built-in agents
         warnings.warn(
             "UCB1NumPy assumes that rewards have the scale 1, but they are unbounded: pass scale=, or use rb_sda",
             stacklevel=1,

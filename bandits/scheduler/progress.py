@@ -9,6 +9,7 @@ from datetime import timedelta
 from statistics import fmean, median
 from typing import Any, Protocol, TextIO
 
+from ..errors import warn_at_caller
 from ..text import wording
 from ..text.terminal import rich_line, say
 
@@ -39,6 +40,10 @@ class SilentProgress:
         """Say nothing."""
 
     say = advance = fail = close = add
+
+
+class _ScriptProgress(SilentProgress):
+    """The display of a script without a terminal. Unlike with ``--quiet``, the user has not asked for silence."""
 
 
 @dataclass
@@ -297,4 +302,14 @@ def make_progress(horizon: int | None, *, quiet: bool = False) -> Progress:
 
 def bars_on_terminal(horizon: int | None = None) -> Progress:
     """Create the display for scripts, whose output other programs may read: bars on a terminal, else nothing."""
-    return make_progress(horizon, quiet=sys.stderr is None or not sys.stderr.isatty())
+    if sys.stderr is None or not sys.stderr.isatty():
+        return _ScriptProgress()
+    return make_progress(horizon)
+
+
+def say_or_warn(progress: Progress, text: str) -> None:
+    """Show a line that a script must not miss: as a warning, if the script has no display."""
+    if isinstance(progress, _ScriptProgress):
+        warn_at_caller(text)
+    else:
+        progress.say(text)

@@ -30,6 +30,7 @@ class Change(NamedTuple):
 ARMS = {"arms": Change(arms=True)}
 LEARNERS = ARMS | {"learners": Change(learners=True)}
 SCALES = {"times 100": Change(scale=100.0), "times 0.01": Change(scale=0.01)}
+MILD_SCALES = {"times 5": Change(scale=5.0), "times 0.2": Change(scale=0.2)}
 UNITS = SCALES | {"plus 10": Change(shift=10.0), "minus 10": Change(shift=-10.0)}
 
 
@@ -169,6 +170,35 @@ def build_chain(name, change):
     return environment(name, transitions=transitions, rewards=change.order([[0.2, 0.1], [0.9, 0.3]]), episode=3)
 
 
+class Totals:
+    """A slate of two arms, of which only the total is observed."""
+
+    def __init__(self, streams, *, hides_as_zero: bool = False):
+        self.streams = streams
+        self.outcomes = np.full((2, streams.size), 0.0 if hides_as_zero else np.nan)
+        self.problem = Problem(n_arms=6, n_places=2, reward_range=(0.0, 1.0))
+
+    def observe(self, t):
+        return None
+
+    def step(self, t, action):
+        means = MEANS[::-1][action]
+        total = (self.streams.reward.uniforms(t, 2) < means).sum(axis=0).astype(float)
+        return Feedback(total, MEANS[:2].sum() - means.sum(axis=0), self.outcomes)
+
+
+def build_federation(change, own_share=0.0):
+    """Arm 1 is no learner's own best arm, but the best on average."""
+    means = change.order([[0.9, 0.7, 0.1], [0.1, 0.7, 0.9]] * 2)
+    return environment("multi_agent", of="bernoulli", per_bandit={"means": means}, n_learners=4, own_share=own_share)
+
+
+def build_trap(change):
+    """Action 0 pays more at once, but action 1 leads to the state that pays most."""
+    transitions = change.order([[[1.0, 0.0], [0.0, 1.0]], [[0.0, 1.0], [0.0, 1.0]]], axis=1)
+    return environment("mdp", transitions=transitions, rewards=change.order([[0.3, 0.0], [0.9, 0.9]]), episode=4)
+
+
 def list_arms(name, parameter, values=MEANS, **fixed):
     """Return the builder of an environment that has one value for each arm."""
     return lambda change: environment(name, **{parameter: change.order(values)}, **fixed)
@@ -180,7 +210,7 @@ TEAMS = ("multi_agent",)
 CONTEXTS = ("contextual",)
 SLATES = ("combinatorial",)
 INSTANCES = {
-    "Gaussian": Instance(build_gaussian, SINGLE, ARMS | UNITS),
+    "Gaussian": Instance(build_gaussian, SINGLE, ARMS | UNITS | MILD_SCALES),
     "clicks": Instance(build_clicks, SINGLE),
     "two coins": Instance(partial(build_clicks, rates=[0.8, 0.3]), SINGLE, is_easy=False, horizon=40),
     "rare clicks": Instance(build_rare_clicks, SINGLE, is_easy=False, horizon=1500),
@@ -188,10 +218,10 @@ INSTANCES = {
     "many arms": Instance(
         partial(build_clicks, rates=np.linspace(0.9, 0.1, 50)), ("stochastic",), is_easy=False, horizon=25
     ),
-    "scores": Instance(build_scores, SINGLE, UNITS),
+    "scores": Instance(build_scores, SINGLE, UNITS | MILD_SCALES),
     "waiting times": Instance(build_waiting_times, SINGLE, ARMS | SCALES),
     "change point": Instance(build_change_point, ("stochastic",), ARMS | UNITS),
-    "path": Instance(partial(build_graph, PATH), GRAPHS, ARMS | UNITS),
+    "path": Instance(partial(build_graph, PATH), GRAPHS, ARMS | UNITS | MILD_SCALES),
     "dense noise matrix": Instance(partial(build_graph, 0.5 + 0.2 * DISTANCES), GRAPHS, is_easy=False),
     "two observers": Instance(partial(build_graph, TWO_OBSERVERS), GRAPHS, is_easy=False),
     "scores on a cycle": Instance(partial(add_cycle, build_scores), GRAPHS, UNITS),
@@ -204,7 +234,7 @@ INSTANCES = {
     "two bandits": Instance(build_two_bandits, TEAMS, LEARNERS),
     "contextual team": Instance(build_contextual_team, ("club", "dis_linucb"), ARMS | UNITS),
     "channels": Instance(list_arms("channels", "means"), ("mc_top_m", "sic_mmab"), horizon=6000),
-    "shared context": Instance(partial(build_treatments, "gaussian"), CONTEXTS, ARMS | UNITS),
+    "shared context": Instance(partial(build_treatments, "gaussian"), CONTEXTS, ARMS | UNITS | MILD_SCALES),
     "features of arms": Instance(partial(build_treatments, "gaussian", per_arm=True), CONTEXTS, ARMS | UNITS),
     "contextual clicks": Instance(partial(build_treatments, "clicks"), CONTEXTS, ARMS | UNITS),
     "rare contextual clicks": Instance(partial(build_treatments, "rare"), CONTEXTS, is_easy=False),
@@ -223,4 +253,25 @@ INSTANCES = {
     "black box": Instance(
         lambda change: environment("black_box"), ("optimisers",), {}, horizon=60, control="random_search"
     ),
+}
+
+# One easy instance for each sort of feedback. Every agent that accepts an instance plays it, whatever its own setting.
+FEEDBACK = {
+    "slate's total": Instance(lambda change: environment(Totals), (), {}),
+    "slate's total, and zeros": Instance(lambda change: environment(Totals, hides_as_zero=True), (), {}),
+    "new features": Instance(lambda change: environment("linear", n_arms=6, n_features=3, sd=0.2), (), {}),
+    "federation": Instance(build_federation, (), {}),
+    "personalised federation": Instance(partial(build_federation, own_share=0.2), (), {}),
+    "trap": Instance(build_trap, (), {}),
+    "costs": Instance(list_arms("budget", "means", [0.9, 0.6, 0.5], budget=60.0, costs=[1.0, 0.1, 0.9]), (), {}),
+    "collisions": INSTANCES["channels"]._replace(changes={}),
+    "random edges": Instance(
+        lambda change: add_cycle(build_clicks, change).with_parameters(edge_probability=0.3), (), {}
+    ),
+    "short delay": Instance(lambda change: build_clicks(change).with_parameters(delay=10), (), {}),
+    "arrivals": Instance(lambda change: add_learners(build_clicks, change).with_parameters(arrival="random"), (), {}),
+    **{
+        f"{name}, any agent": INSTANCES[name]._replace(changes={})
+        for name in ("shared context", "path", "semi-bandit", "cascade", "positions", "assortment", "duels")
+    },
 }

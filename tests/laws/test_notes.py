@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import json
+import warnings
+from contextlib import suppress
 
 import numpy as np
 import pytest
 
-from bandits import Experiment, agent, environment, load, simulate
+from bandits import Experiment, Streams, agent, environment, load, simulate
 from bandits.cli import main
-from bandits.errors import AssumptionWarning
+from bandits.errors import AssumptionWarning, UsageError
 from bandits.registry import entries
 from bandits.runs import start
-from bandits.simulation.cells.assumptions.table import TABLE
-from laws.instances import PATH, Change, add_cycle, build_graph, build_treatments
-from laws.verdicts import judge
+from bandits.simulation.cells.assumptions.table import ALL_LEARNERS, TABLE
+from laws.instances import PATH, Change, Totals, add_cycle, build_federation, build_graph, build_trap, build_treatments
+from laws.verdicts import AGENTS, judge
 
 RARE = environment("bernoulli", means=[0.01, 0.03, 0.005])
+NEW_FEATURES = environment("linear", n_arms=5, n_features=3)
 STEADY = environment("arms", family="clipped_gaussian", means=[0.7, 0.75, 0.6], sd=0.03)
 
 
@@ -27,7 +30,9 @@ def read_notes(instance, player, **options):
 
 
 def test_table_names_only_registered_agents():
-    assert {name for row in TABLE for name in row.agents.split()} <= {entry.name for entry in entries("agent")}
+    names = {name for row in TABLE for name in row.agents.split()} - {ALL_LEARNERS}
+
+    assert names <= {entry.name for entry in entries("agent")}
 
 
 @pytest.mark.parametrize(
@@ -39,8 +44,14 @@ def test_table_names_only_registered_agents():
         (build_graph(PATH, Change(shift=-4.0)), "exp3_set", "mean rewards in [0, 1]"),
         (add_cycle(lambda change: STEADY, Change()), "information_index", "use horizon_index"),
         (environment("gaussian", means=[0.1, 0.5, 0.2], sd=[0.1, 2.0, 0.2]), "ucb_lp", "is 2, and the median 0.2"),
-        (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "set scale"),
+        (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "nor a noise level: use rb_sda"),
         (environment("bernoulli", means=[0.3, 0.7, 0.4], delay=200), "ids", "no reward arrives for 200 of 500"),
+        (NEW_FEATURES.with_parameters(link="logistic"), "gp_thompson", "ignores its features: use linucb_auto"),
+        (NEW_FEATURES, "imed", "new features in every round"),
+        (build_trap(Change()), "linucb_auto", "decides the next state: use psrl"),
+        (build_federation(Change()), "sharing_ucb", "own_share=0 measures"),
+        (build_federation(Change(), own_share=0.3), "centralised", "own_share=0.3 measures"),
+        (environment("gaussian", means=[0.1, 0.3, 0.2], sd=0.2), "softmax", "deviation is about 0.2"),
     ],
 )
 def test_note_names_the_breach_and_the_remedy(instance, player, words):
@@ -59,6 +70,10 @@ def test_note_names_the_breach_and_the_remedy(instance, player, words):
         (environment("bernoulli", n_arms=3, prior="uniform:0,0.03"), "epsilon_greedy", {}),
         (environment("bernoulli", means=[0.7, 0.4]), "epsilon_greedy", {}),
         (build_graph(PATH, Change()), "exp3_set", {}),
+        (environment("ranking", attraction=[0.001, 0.002, 0.001], n_places=2), "cts", {}),
+        (build_federation(Change()), "centralised", {}),
+        (NEW_FEATURES.with_parameters(sd=30.0, parameter_norm=50.0), "linucb", {}),
+        (NEW_FEATURES.with_parameters(sd=0.01, parameter_norm=0.02), "linucb", {}),
     ],
 )
 def test_no_note_if_the_assumption_is_met_or_mended(instance, player, options):
@@ -80,9 +95,42 @@ def test_level_and_scale_of_a_users_rewards_come_from_a_sample():
 
     assert "is about 7: set ridge=1e-6" in read_notes(near_seven, agent("linucb_disjoint", alpha=0.3))[0]
     assert "is about 7:" in read_notes(arriving, "club")[0]
-    assert "set alpha" in read_notes(build_treatments("gaussian", Change(scale=0.03)), "linucb_disjoint")[0]
+    assert "use linucb_auto" in read_notes(build_treatments("gaussian", Change(scale=0.03)), "linucb_disjoint")[0]
     assert read_notes(near_seven, agent("linucb_disjoint", ridge=1e-6)) == []
     assert read_notes(build_treatments("gaussian", Change()), "linucb_disjoint") == []
+
+
+@pytest.mark.parametrize("hides_as_zero", [False, True])
+def test_each_agent_that_learns_gets_a_note_if_only_a_slates_total_is_observed(hides_as_zero):
+    totals = environment(Totals, hides_as_zero=hides_as_zero)
+
+    assert "only the slate's total" in read_notes(totals, "cts")[0]
+    assert "only the slate's total" in read_notes(totals, "ucb1")[0]
+    assert read_notes(totals, "uniform") == []
+
+
+def test_control_that_ignores_a_shared_context_gets_no_note():
+    assert read_notes(build_treatments("gaussian", Change()), "imed") == []
+
+
+def test_note_names_no_agent_that_cannot_play():
+    team = environment("multi_agent", of=NEW_FEATURES, n_learners=2)
+    blind = environment("graph_feedback", of=NEW_FEATURES, graph="cycle", self_loops=False)
+
+    assert read_notes(team, "consensus_ucb")[0].endswith("ignores: use linucb_auto")
+    assert read_notes(blind, "pooled_thompson")[0].endswith("ignores")
+
+
+def test_run_has_one_note_in_place_of_each_constructors_warning_of_the_scale():
+    counts = environment("arms", family="poisson", means=[30.0, 40.0])
+    problem = counts.build(Streams()).problem.replace(horizon=500)
+    for player in (one for one in AGENTS if one.entries[0].folder == "stochastic"):
+        with warnings.catch_warnings(record=True, action="always") as alone, suppress(UsageError):
+            player.build(problem, Streams())
+        if alone:
+            with warnings.catch_warnings(record=True, action="always") as in_run:
+                read_notes(counts, player)
+            assert [caught.category for caught in in_run] == [AssumptionWarning], player
 
 
 def test_sweep_warns_once_and_keeps_a_note_with_each_cell():

@@ -7,6 +7,7 @@ import random
 import pytest
 
 from bandits import agent
+from laws.instances import MILD_SCALES, SCALES
 from laws.verdicts import AGENTS, SEED, SLOW_AGENTS, judge, list_instances, list_silent_breaches
 
 SAMPLE = random.Random(SEED).sample([player for player in AGENTS if player.name not in SLOW_AGENTS], 10)
@@ -32,4 +33,4 @@ def test_laws_find_the_cover_that_depends_on_the_numbering():
 def test_laws_find_a_width_that_ignores_the_unit():
     breaches = list_silent_breaches(list(judge(agent("ucb1", scale=0.5), "Gaussian")))
 
-    assert "times 0.01" in {verdict.law for verdict in breaches} <= {"times 0.01", "times 100"}
+    assert "times 0.01" in {verdict.law for verdict in breaches} <= {*SCALES, *MILD_SCALES}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Iterator
+from functools import cache
 from typing import NamedTuple
 
 import numpy as np
@@ -13,11 +14,12 @@ from bandits.errors import UnsupportedProblem
 from bandits.registry import entries, lookup
 from bandits.simulation.specs import Spec
 
-from .instances import INSTANCES, Change, Instance
+from .instances import FEEDBACK, INSTANCES, MILD_SCALES, Change, Instance
 
 SEED = 31
 STANDARD_ERRORS = 4.0  # thousands of comparisons are made
 TOLERANCE = 0.2  # of the larger regret: the order of the first plays may matter a little
+MILD_TOLERANCE = 0.5  # for a mild change of the unit: a factor of 2
 RESOLUTION = 0.002  # regret in a round
 REPLICATIONS = 48
 SLOW_REPLICATIONS = 6
@@ -93,13 +95,19 @@ def play(player: Spec, instance: Instance, change: Change) -> Outcome | None:
     return Outcome(losses.to_numpy() / change.scale, answer_losses.to_numpy() / change.scale, topics)
 
 
+@cache
+def play_control(name: str, horizon: int) -> np.ndarray:
+    instance = (INSTANCES | FEEDBACK)[name]._replace(horizon=horizon)
+    return play(agent(instance.control), instance, Change()).losses
+
+
 def compute_standard_error(first: np.ndarray, second: np.ndarray) -> float:
     return np.sqrt(first.var(ddof=1) / first.size + second.var(ddof=1) / second.size)
 
 
 def judge(player: Spec, name: str) -> Iterator[Verdict]:
     """Yield a verdict for each law that the instance can express. A refusal misleads no user, and has no verdict."""
-    instance = INSTANCES[name]
+    instance = (INSTANCES | FEEDBACK)[name]
     usual = play(player, instance, Change())
     if usual is None:
         return
@@ -109,15 +117,19 @@ def judge(player: Spec, name: str) -> Iterator[Verdict]:
         if changed := play(player, instance, change):
             other = changed.losses.mean()
             error = STANDARD_ERRORS * compute_standard_error(usual.losses, changed.losses)
-            margin = max(error, TOLERANCE * max(mean, other), RESOLUTION * instance.horizon)
+            tolerance = MILD_TOLERANCE if law in MILD_SCALES else TOLERANCE
+            margin = max(error, tolerance * max(mean, other), RESOLUTION * instance.horizon)
             topics = {"order"} if change.arms or change.learners else {"level", "scale"}
             yield Verdict(name, law, mean, other, abs(other - mean) <= margin, bool(topics & changed.noted_topics))
+            if not change.shift and "scale" in changed.noted_topics - usual.noted_topics:
+                is_same = mean > 0 and np.allclose(usual.losses, changed.losses)
+                yield Verdict(name, f"{law} is blamed only if it matters", mean, other, not is_same, is_noted=False)
 
     if instance.is_easy:
         if player.gives_answers:  # a proved stopping rule needs more rounds
             instance = instance._replace(horizon=10 * instance.horizon)
             usual = play(player, instance, Change())
-        uniform = play(agent(instance.control), instance, Change()).losses
+        uniform = play_control(name, instance.horizon)
         mean = usual.answer_losses.mean()
         wins = mean + 2.0 * compute_standard_error(usual.answer_losses, uniform) < uniform.mean()
         yield Verdict(name, "beats uniform play", mean, uniform.mean(), wins, bool(usual.noted_topics))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import warnings
 from dataclasses import replace
+from functools import partial
 
 from ...errors import UnsupportedProblem
 from ...numerics.streams import Streams
@@ -18,14 +19,16 @@ def explain_refusal(cell: Cell, environment: Environment, refusal: BaseException
 
     The agent is built a second time. The first attempt tests no candidates, because the engine may still rescale.
     """
-
-    def can_play(name: str) -> bool:
-        return _find_error(replace(cell, agent=agent(name)), environment) is None
-
     if isinstance(refusal, UnsupportedProblem):
-        with check_recommendations(can_play), warnings.catch_warnings(action="ignore"):
+        with check_recommendations(partial(can_play, cell, environment)), warnings.catch_warnings(action="ignore"):
             refusal = _find_error(cell, environment) or refusal
     return str(refusal.__cause__ or refusal)
+
+
+def can_play(cell: Cell, environment: Environment, name: str) -> bool:
+    """Return whether the agent of this name can take the place of a cell's agent."""
+    with warnings.catch_warnings(action="ignore"):
+        return _find_error(replace(cell, agent=agent(name)), environment) is None
 
 
 def _find_error(cell: Cell, environment: Environment) -> Exception | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from contextlib import suppress
-from functools import cached_property
+from functools import cache, cached_property
 from typing import NamedTuple
 
 import numpy as np
@@ -12,6 +12,7 @@ import numpy as np
 from ....numerics.streams import Streams
 from ....protocol import Environment, Feedback, FloatArray, IntArray, Problem
 from ...cell import Cell
+from ..refusals import can_play
 
 _ROUNDS = 64
 _REPLICATIONS = 4
@@ -25,10 +26,12 @@ class Sample(NamedTuple):
         rewards: All rewards or side observations, (n,).
         gaps: The mean regret of each sampled arm in each replication, (A, B), from the first arm to the last. In a
             team, the first learner's regret counts.
+        outcomes: For slates, the outcomes at all positions, with NaN where unobserved; else empty.
     """
 
     rewards: FloatArray
     gaps: FloatArray
+    outcomes: FloatArray = np.empty(0)
 
 
 class InstanceFacts:
@@ -40,6 +43,7 @@ class InstanceFacts:
     def __init__(self, cell: Cell, problem: Problem) -> None:
         self.cell = cell
         self.problem = problem
+        self.can_play = cache(lambda name: can_play(cell, cell.build_sample(), name))
 
     @cached_property
     def sample(self) -> Sample:
@@ -112,14 +116,18 @@ def _play_arms_in_turn(environment: Environment, rounds: int) -> Sample:
     arms = np.linspace(0, problem.n_arms - 1, min(problem.n_arms, rounds)).round()
     rewards = []
     regrets = []
+    outcomes: list[float] = []
     for t, arm in enumerate(np.tile(arms, rounds // arms.size), start=1):
         environment.observe(t)
         action = _choose_action_near(problem, t, arm)
         feedback = environment.step(t, action)
         rewards.append(_list_observed_rewards(problem, t, action, feedback))
+        if problem.n_places is not None:
+            outcomes.extend(np.ravel(np.array(feedback.observations)))
         by_learner = np.array(feedback.regret).reshape(-1, _REPLICATIONS)
         regrets.append(by_learner[0] if problem.arriving_learner is None else by_learner.sum(axis=0))
-    return Sample(np.concatenate(rewards), np.reshape(regrets, (-1, arms.size, _REPLICATIONS)).mean(axis=0))
+    gaps = np.reshape(regrets, (-1, arms.size, _REPLICATIONS)).mean(axis=0)
+    return Sample(np.concatenate(rewards), gaps, np.array(outcomes))
 
 
 def _choose_action_near(problem: Problem, t: int, arm: float) -> IntArray:

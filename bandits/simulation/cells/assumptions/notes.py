@@ -1,7 +1,8 @@
-"""The notes of a cell, in the form "assumes X, but Y: remedy", and their warnings."""
+"""The notes of a cell, in the form "assumes X, but Y" or "assumes X, but Y: remedy", and their warnings."""
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -12,8 +13,8 @@ from ...memo import memoised
 from ...specs import Spec
 from ...wrappers.shuffled_arms import why_not_shuffled
 from .facts import InstanceFacts
-from .rules import DECLARED_SCALE, Assumption
-from .table import RANDOM_ORDER, TABLE, Row
+from .rules import OWN_OBJECTIVE, Assumption
+from .table import ALL_LEARNERS, RANDOM_ORDER, TABLE, Row
 
 
 class Note(NamedTuple):
@@ -32,17 +33,24 @@ def list_notes(cell: Cell, facts: InstanceFacts) -> list[Note]:
         if assumption.topic in notes or row.is_exempt(agent, facts):
             continue
         if breach := assumption.find_breach(facts):
-            remedy = row.remedy.replace(RANDOM_ORDER, _suggest_random_order(facts))
-            notes[assumption.topic] = Note(cell, assumption, f"assumes {assumption.statement}, but {breach}: {remedy}")
+            text = f"assumes {assumption.statement}, but {breach}{_describe_remedy(row, facts)}"
+            notes[assumption.topic] = Note(cell, assumption, text)
     return list(notes.values())
+
+
+def are_notes_shown() -> bool:
+    """Return whether the warning filters let `warn_of_notes` reach the user."""
+    for action, message, category, module, _ in warnings.filters:
+        if issubclass(AssumptionWarning, category) and not (message or module):
+            return action != "ignore"
+    return True
 
 
 def warn_of_notes(notes: Sequence[Note]) -> None:
     """Warn once for each algorithm and assumption, however many cells a sweep has."""
     groups: dict[tuple[str, Assumption], list[Note]] = {}
     for note in notes:
-        if note.assumption is not DECLARED_SCALE:  # the constructor has warned, as it does outside a run
-            groups.setdefault((note.cell.agent.name, note.assumption), []).append(note)
+        groups.setdefault((note.cell.agent.name, note.assumption), []).append(note)
 
     for first, *others in groups.values():
         more = f" (and {count(len(others), 'more cell')})" if others else ""
@@ -52,7 +60,15 @@ def warn_of_notes(notes: Sequence[Note]) -> None:
 @memoised
 def _list_rows(agent: Spec) -> list[tuple[Spec, Row]]:
     """Return an agent and the agents inside it, each with its rows of the table."""
-    return [(spec, row) for spec in _walk_built_in_agents(agent) for row in TABLE if spec.name in row.agents.split()]
+    return [(spec, row) for spec in _walk_built_in_agents(agent) for row in TABLE if _is_listed(spec, row, agent)]
+
+
+def _is_listed(agent: Spec, row: Row, outermost: Spec) -> bool:
+    if row.assumption is OWN_OBJECTIVE and agent is not outermost:  # a wrapper decides whose rewards are pooled
+        return False
+    if row.agents == ALL_LEARNERS:
+        return bool(agent.entries[0].abilities.learns_from)
+    return agent.name in row.agents.split()
 
 
 def _walk_built_in_agents(agent: Spec) -> Iterator[Spec]:
@@ -63,7 +79,10 @@ def _walk_built_in_agents(agent: Spec) -> Iterator[Spec]:
         yield agent
 
 
-def _suggest_random_order(facts: InstanceFacts) -> str:
-    if why_not_shuffled(facts.problem):
-        return "compare on several orders of the arms"
-    return "run with shuffle_arms=True"
+def _describe_remedy(row: Row, facts: InstanceFacts) -> str:
+    """Return the end of a note; empty if the row has no remedy that the environment allows."""
+    if row.remedy == RANDOM_ORDER:
+        return "" if why_not_shuffled(facts.problem) else ": run with shuffle_arms=True"
+    if isinstance(row.remedy, str):
+        return f": use {row.remedy}" if facts.can_play(row.remedy) else ""
+    return "".join(f": set {name}={value!r}".replace("e-0", "e-") for name, value in (row.remedy or {}).items())

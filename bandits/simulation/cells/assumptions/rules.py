@@ -8,18 +8,29 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from functools import partial
 from typing import Literal, NamedTuple
 
 import numpy as np
 
 from .facts import InstanceFacts
 
-_USUAL_SPREADS = (0.1, 4.0)  # standard deviations of rewards that count as "about 1"
 _USUAL_WIDTHS = (0.99, 2.0)  # of a declared range; outside, `NoiseLevel` of the agents learns the noise
 _MOST_TIES = 0.85  # share of equal rewards from which estimates stay tied for long
 _NOISE_RATIO = 4.0  # of an assumed noise level to the true level: exploration then takes 16 times as long
 _LONG_WAIT = 0.05  # share of the horizon
 _SATURATED_PLAYS = 10_000  # of an action in a state, for which the bonus of UCBVI's proof exceeds every value
+
+
+class _Scales(NamedTuple):
+    """The least and largest standard deviation, and width of a declared range, that count as "about 1"."""
+
+    spreads: tuple[float, float]
+    widths: tuple[float, float]
+
+
+_USUAL_SCALES = _Scales((0.1, 4.0), (0.2, 8.0))
+_CLOSE_SCALES = _Scales((0.5, 3.0), (0.51, 3.0))  # for a parameter in units of reward, such as a temperature
 
 
 class Assumption(NamedTuple):
@@ -31,9 +42,63 @@ class Assumption(NamedTuple):
         find_breach: Returns the words after "but"; None if the instance meets the assumption.
     """
 
-    topic: Literal["level", "scale", "order"]
+    topic: Literal["feedback", "level", "scale", "order"]
     statement: str
     find_breach: Callable[[InstanceFacts], str | None]
+
+
+# --- the kind of feedback
+
+
+def _find_unobserved_positions(facts: InstanceFacts) -> str | None:
+    if facts.problem.n_places is None:
+        return None
+    outcomes = facts.sample.outcomes
+    n_values = np.unique(outcomes[~np.isnan(outcomes)]).size
+    if outcomes.size and (n_values == 0 or (n_values == 1 and facts.spread > 0.0 and not np.isnan(outcomes).any())):
+        return "only the slate's total is observed, so the agent learns nothing"
+    return None
+
+
+def _find_features(facts: InstanceFacts) -> str | None:
+    return None if facts.problem.context is None else "the problem is contextual, and the agent ignores its features"
+
+
+def _find_changing_arms(facts: InstanceFacts) -> str | None:
+    """Find arms that only their features tell apart. Elsewhere, an agent that ignores contexts is a useful control."""
+    context = facts.problem.context
+    if context is not None and context.per_arm and context.features is None and not facts.has_fixed_order:
+        return "the arms get new features in every round, which the agent ignores"
+    return None
+
+
+def _find_episodes(facts: InstanceFacts) -> str | None:
+    return "an action also decides the next state" if (facts.problem.episode or 1) > 1 else None
+
+
+def _find_budgets(facts: InstanceFacts) -> str | None:
+    return None if facts.problem.budgets is None else "plays use up a budget, and the agent ignores their costs"
+
+
+def _find_collisions(facts: InstanceFacts) -> str | None:
+    return "players on one channel collide" if facts.cell.environment.name == "channels" else None
+
+
+def _find_mixed_objective(facts: InstanceFacts) -> str | None:
+    design = facts.problem.design
+    if design is None or design.n_bandits == 1 or facts.cell.environment.name != "multi_agent":
+        return None
+    own_share = facts.cell.environment.parameters["own_share"]
+    return f"own_share={own_share:g} measures regret on other learners' means, too" if own_share < 1 else None
+
+
+OBSERVED_POSITIONS = Assumption("feedback", "an outcome for each position of a slate", _find_unobserved_positions)
+NO_FEATURES = Assumption("feedback", "that arms differ only in their positions", _find_features)
+LASTING_ARMS = Assumption("feedback", "that an arm keeps its mean", _find_changing_arms)
+NO_STATES = Assumption("feedback", "that an action decides only its own reward", _find_episodes)
+FREE_PLAYS = Assumption("feedback", "that plays are free", _find_budgets)
+NO_COLLISIONS = Assumption("feedback", "that a reward does not depend on other players", _find_collisions)
+OWN_OBJECTIVE = Assumption("feedback", "that each learner seeks its own best arm", _find_mixed_objective)
 
 
 # --- the level of the rewards
@@ -74,17 +139,18 @@ def _find_undeclared_scale(facts: InstanceFacts) -> str | None:
     return None
 
 
-def _find_other_scale(facts: InstanceFacts) -> str | None:
+def _find_other_scale(facts: InstanceFacts, scales: _Scales = _USUAL_SCALES) -> str | None:
     if facts.problem.reward_range is None:
-        return _find_other_unbounded_scale(facts)
+        return _find_other_unbounded_scale(facts, scales)
     low, high = facts.problem.reward_range
-    return None if _USUAL_SPREADS[0] <= (high - low) / 2.0 <= _USUAL_SPREADS[1] else _describe_range(facts)
+    least, most = scales.widths
+    return None if least <= high - low <= most else _describe_range(facts)
 
 
-def _find_other_unbounded_scale(facts: InstanceFacts) -> str | None:
+def _find_other_unbounded_scale(facts: InstanceFacts, scales: _Scales = _USUAL_SCALES) -> str | None:
     if facts.problem.reward_range is not None:
         return None
-    least, most = _USUAL_SPREADS
+    least, most = scales.spreads
     if facts.spread < least or (facts.spread > most and facts.typical_size > most / 2.0):
         return f"their standard deviation is about {_round(facts.spread)}"
     return None
@@ -141,6 +207,7 @@ def _find_unequal_noise(facts: InstanceFacts) -> str | None:
 
 DECLARED_SCALE = Assumption("scale", "that rewards have the scale 1", _find_undeclared_scale)
 UNIT_SCALE = Assumption("scale", "rewards that vary by about 1", _find_other_scale)
+CLOSE_UNIT_SCALE = UNIT_SCALE._replace(find_breach=partial(_find_other_scale, scales=_CLOSE_SCALES))
 UNIT_SCALE_IF_UNBOUNDED = UNIT_SCALE._replace(find_breach=_find_other_unbounded_scale)
 FULL_RANGE = Assumption("scale", "rewards that span [0, 1]", _find_narrow_range)
 UNIT_INTERVAL = Assumption("scale", "rewards in [0, 1]", _find_other_range)

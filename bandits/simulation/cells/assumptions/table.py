@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from ...specs import Spec
 from . import rules
 from .facts import InstanceFacts
 
-RANDOM_ORDER = "<random order>"  # stands for the remedy that the environment allows
+ALL_LEARNERS = "<all>"  # stands for the built-in agents that learn
+RANDOM_ORDER = "<random order>"  # stands for shuffle_arms=True
 _FLAT_RIDGE = 0.01  # or less: the prior mean of 0 then has little weight
 
 Exemption = Callable[[Spec, InstanceFacts], bool]
@@ -21,13 +23,14 @@ class Row(NamedTuple):
     Attributes:
         assumption: The assumption.
         agents: Registered names, separated by spaces.
-        remedy: The end of the note.
+        remedy: Values of the agent's parameters, the name of another agent, or `RANDOM_ORDER`. None if no remedy is
+            known to help: tests/laws/test_advice.py follows each remedy.
         is_exempt: Whether an agent's parameters, or the environment's declarations, remove the assumption.
     """
 
     assumption: rules.Assumption
     agents: str
-    remedy: str
+    remedy: Mapping[str, object] | str | None = None
     is_exempt: Exemption = lambda agent, facts: False
 
 
@@ -66,13 +69,40 @@ def _needs_no_accuracy(agent: Spec, facts: InstanceFacts) -> bool:
     return "accuracy" in agent.given or (sd is not None and not sd.any())
 
 
-def _ask_for(parameter: str, assumption: rules.Assumption, agents: str, alternative: str) -> Row:
-    """Return a row whose assumption concerns only the default of one parameter."""
-    return Row(assumption, agents, f"set {parameter} for this instance, or use {alternative}", _sets(parameter))
+def _follows_unit(agent: Spec, facts: InstanceFacts) -> bool:
+    """Exempt LinUCB where its default alpha is in proportion to the rewards: see the docstring of its module."""
+    context = facts.problem.context
+    if _sets("alpha")(agent, facts):
+        return True
+    if context is None or facts.problem.noise_sd is None:
+        return False
+
+    sd = float(facts.problem.noise_sd.max())
+    if context.parameter_norm is not None and context.parameter_norm <= max(sd, 1.0):
+        return True
+    return sd >= 1.0 and math.hypot(facts.mean, facts.spread) <= 2.0 * sd
+
+
+def _is_from(*folders: str, names: str = "") -> Exemption:
+    """Exempt the agents of these folders or names, and wrappers, whose inner agents have notes of their own."""
+    exempt = {*folders, *names.split(), "centralised", "each_observation", "gossip"}
+    return lambda agent, facts: bool({agent.entries[0].folder, agent.name} & exempt)
+
+
+def _pools_objective(agent: Spec, facts: InstanceFacts) -> bool:
+    design = facts.problem.design
+    return design is not None and design.has_common_objective and agent.name in _POOLING.split()
+
+
+def _has_positions(agent: Spec, facts: InstanceFacts) -> bool:
+    context = facts.problem.context
+    has_positions = _sets("positions")(agent, facts) or facts.problem.arm_values is not None
+    return has_positions and context is not None and context.features is not None
 
 
 _LINUCB = "linucb linucb_disjoint"
 _POOLED_UCB = "pooled_ucb ucb_n ucb_max_n"
+_POOLING = "centralised centralised_ucb consensus_thompson consensus_ucb dducb dis_linucb full_sharing"
 _FOR_UNIT_INTERVAL = (
     "exp3 exp3_ix exp3_s tsallis_inf exp3_set exp3_g thompson_beta delayed_thompson discounted_thompson gittins ids "
     "bayes_optimal glr_kl_ucb ucb_chernoff consensus_thompson"
@@ -82,55 +112,62 @@ _TRY_EACH_ARM = (
     "kl_ucb kl_ucb_plus kl_ucb_plus_plus moss rb_sda softmax sw_ucb thompson_gaussian thompson_jeffreys ucb1 "
     "ucb1_numpy ucb_alpha ucb_chernoff ucb_tuned ucb_v"
 )
-_RANDOM_TIES = "set tie='random'"
+_READS_CONTEXTS = _is_from("contextual", "episodic", "solver_tuning", "active_learning", names="club dis_linucb")
+_RANDOM_TIES = {"tie": "random"}
+_SMALL_RIDGE = {"ridge": 1e-6}
 
 TABLE = (
+    # the kind of feedback
+    Row(rules.OBSERVED_POSITIONS, ALL_LEARNERS),
+    Row(rules.NO_STATES, ALL_LEARNERS, "psrl", _is_from("episodic")),
+    Row(rules.NO_FEATURES, "gp_ei gp_kg gp_thompson gp_ucb", "linucb_auto", _has_positions),
+    Row(rules.LASTING_ARMS, ALL_LEARNERS, "linucb_auto", _READS_CONTEXTS),
+    Row(rules.FREE_PLAYS, ALL_LEARNERS, "thompson_lp", _is_from("knapsacks")),
+    Row(rules.NO_COLLISIONS, ALL_LEARNERS, "mc_top_m", _is_from("multi_agent")),
+    Row(rules.OWN_OBJECTIVE, ALL_LEARNERS, None, _pools_objective),
     # the level of the rewards
-    Row(rules.UNIT_MEANS, "exp3_set exp3_g", "rescale the rewards, or use ucb_n"),
-    Row(rules.NO_OFFSET, _LINUCB, "set ridge=1e-6, or use linucb_auto", _has_flat_prior),
-    Row(rules.NO_OFFSET, "lin_ts d_lin_ts", "set ridge=1e-6, or use lin_ts_auto", _has_wide_prior),
-    Row(rules.NO_OFFSET, "oful d_linucb", "set parameter_norm, or use linucb_auto", _has_wide_prior),
-    Row(rules.NO_OFFSET, "club dis_linucb", "set ridge=1e-6, or use linucb_auto", _has_flat_prior),
-    Row(rules.NO_OFFSET, "bootstrapped_linear", "set prior_sd, or use lin_ts_auto", _knows_norm),
-    Row(rules.NO_OFFSET, "epsilon_greedy_linear squarecb", "centre the rewards, or use linucb_auto", _sets("oracle")),
+    Row(rules.UNIT_MEANS, "exp3_set exp3_g", "ucb_n"),
+    Row(rules.NO_OFFSET, f"{_LINUCB} club dis_linucb", _SMALL_RIDGE, _has_flat_prior),
+    Row(rules.NO_OFFSET, "lin_ts d_lin_ts", _SMALL_RIDGE, _has_wide_prior),
+    Row(rules.NO_OFFSET, "oful d_linucb", "linucb_auto", _has_wide_prior),
+    Row(rules.NO_OFFSET, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
+    Row(rules.NO_OFFSET, "epsilon_greedy_linear squarecb", "linucb_auto", _sets("oracle")),
     # the scale of the rewards
-    _ask_for("scale", rules.DECLARED_SCALE, "ucb1 ucb1_numpy ucb_alpha delayed_ucb", "rb_sda"),
-    _ask_for("alpha", rules.DECLARED_SCALE, _LINUCB, "linucb_auto"),
-    _ask_for("temperature", rules.DECLARED_SCALE, "softmax", "rb_sda"),
-    _ask_for("m", rules.DECLARED_SCALE, "etc", "rb_sda"),
-    Row(rules.FULL_RANGE, _FOR_UNIT_INTERVAL, "rescale the rewards to [0, 1]"),
-    _ask_for("eta", rules.UNIT_SCALE_IF_UNBOUNDED, "exp3_set exp3_g", "ucb_n"),
-    _ask_for("alpha", rules.UNIT_SCALE_IF_UNBOUNDED, _LINUCB, "linucb_auto"),
-    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "bootstrapped_linear", "set prior_sd, or use lin_ts_auto", _knows_norm),
-    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "oful", "set parameter_norm, or use linucb_auto", _knows_norm),
-    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "squarecb", "set gamma, or use linucb_auto", _sets("gamma", "oracle")),
-    _ask_for("temperature", rules.UNIT_SCALE, "softmax", "boltzmann_gumbel"),
-    _ask_for("rate", rules.UNIT_SCALE, "gradient_bandit", "boltzmann_gumbel"),
-    _ask_for("c", rules.UNIT_SCALE, "epsilon_greedy_lp", "ucb_n"),
-    _ask_for("alpha2", rules.UNIT_SCALE, "club", "linucb_auto"),
-    Row(rules.UNIT_SCALE, "g_optimal", "set accuracy for these rewards", _needs_no_accuracy),
-    _ask_for("epsilon", rules.UNIT_SCALE, "net_elimination", "linucb_auto"),
-    _ask_for("alpha", rules.UNIT_WIDTH, _LINUCB, "linucb_auto"),
-    Row(rules.UNIT_WIDTH, "gp_ucb gp_thompson", "set scale, the noise level", _sets("scale", "center", "spread")),
-    Row(rules.NOISE_OF_CLICKS, "information_index", "use horizon_index"),
-    Row(
-        rules.NOISE_OF_CLICKS, "sharing_ucb clustered_thompson structured_index", "let the environment declare noise_sd"
-    ),
-    _ask_for("scale", rules.EQUAL_NOISE, "ucb_lp", "pooled_ucb"),
-    Row(rules.UNIT_INTERVAL, "ucb_n ucb_max_n", "set scale to the width of the range", _sets("scale")),
-    _ask_for("alpha", rules.EQUAL_NOISE, f"{_LINUCB} club dis_linucb", "linucb_auto"),
-    _ask_for("scale", rules.EQUAL_NOISE, "lin_ts d_lin_ts oful", "lin_ts_auto"),
+    Row(rules.DECLARED_SCALE, "ucb1 ucb1_numpy ucb_alpha delayed_ucb", "rb_sda", _sets("scale")),
+    Row(rules.DECLARED_SCALE, _LINUCB, "linucb_auto", _sets("alpha")),
+    Row(rules.DECLARED_SCALE, "softmax", "rb_sda", _sets("temperature")),
+    Row(rules.DECLARED_SCALE, "etc", "rb_sda", _sets("m")),
+    Row(rules.FULL_RANGE, _FOR_UNIT_INTERVAL, "horizon_index"),
+    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "exp3_set exp3_g", "ucb_n", _sets("eta")),
+    Row(rules.UNIT_SCALE_IF_UNBOUNDED, _LINUCB, "linucb_auto", _follows_unit),
+    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
+    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "oful", "linucb_auto", _knows_norm),
+    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "squarecb", "linucb_auto", _sets("gamma", "oracle")),
+    Row(rules.CLOSE_UNIT_SCALE, "softmax", "imed", _sets("temperature")),
+    Row(rules.CLOSE_UNIT_SCALE, "gradient_bandit", "imed", _sets("rate")),
+    Row(rules.UNIT_SCALE, "epsilon_greedy_lp", "ucb_n", _sets("c")),
+    Row(rules.UNIT_SCALE, "club", "linucb_auto", _sets("alpha2")),
+    Row(rules.UNIT_SCALE, "g_optimal", None, _needs_no_accuracy),
+    Row(rules.UNIT_SCALE, "net_elimination", "linucb_auto", _sets("epsilon")),
+    Row(rules.UNIT_WIDTH, _LINUCB, "linucb_auto", _sets("alpha")),
+    Row(rules.UNIT_WIDTH, "gp_ucb gp_thompson", None, _sets("scale", "center", "spread")),
+    Row(rules.NOISE_OF_CLICKS, "information_index", "horizon_index"),
+    Row(rules.NOISE_OF_CLICKS, "sharing_ucb clustered_thompson structured_index"),
+    Row(rules.EQUAL_NOISE, "ucb_lp", "pooled_ucb", _sets("scale")),
+    Row(rules.UNIT_INTERVAL, "ucb_n ucb_max_n", None, _sets("scale")),
+    Row(rules.EQUAL_NOISE, f"{_LINUCB} club dis_linucb", "linucb_auto", _sets("alpha")),
+    Row(rules.EQUAL_NOISE, "lin_ts d_lin_ts oful", "lin_ts_auto", _sets("scale")),
     # the numbering of the arms
     Row(rules.RARE_TIES, f"epsilon_greedy {_POOLED_UCB}", _RANDOM_TIES, _has_random_ties),
     Row(rules.RARE_TIES, "epsilon_greedy_linear each_observation", RANDOM_ORDER),
     Row(rules.EARLY_REWARDS, "epsilon_greedy gp_ei gp_ucb sw_ucb", _RANDOM_TIES, _has_random_ties),
     Row(rules.EARLY_REWARDS, "gittins ids", RANDOM_ORDER),
     Row(rules.FEW_ARMS, _TRY_EACH_ARM, RANDOM_ORDER, _has_random_ties),
-    _ask_for("c", rules.MANY_EPISODES, "ucbvi", "ucbvi_practical"),
-    Row(rules.OPTIMISTIC_START, "club dis_linucb", "set ridge=1e-6, or a larger alpha", _sets("ridge", "alpha")),
-    Row(rules.ONE_BANDIT, "gosine gosine_async", "use gosine_context_unaware or sharing_ucb"),
-    Row(rules.UNIQUE_OBSERVERS, "exp3_g", f"{RANDOM_ORDER}, or use epsilon_greedy_lp"),
+    Row(rules.MANY_EPISODES, "ucbvi", "ucbvi_practical", _sets("c")),
+    Row(rules.OPTIMISTIC_START, "club dis_linucb", _SMALL_RIDGE, _sets("ridge", "alpha")),
+    Row(rules.ONE_BANDIT, "gosine gosine_async", "sharing_ucb"),
+    Row(rules.UNIQUE_OBSERVERS, "exp3_g", RANDOM_ORDER),
     Row(rules.UNSORTED_ARMS, "cucb escb dueling_elimination epsilon_greedy_linear", RANDOM_ORDER),
     Row(rules.UNSORTED_ARMS, "gp_kg", _RANDOM_TIES, _has_random_ties),
-    Row(rules.EVEN_STICKY_SETS, "gossip", f"{RANDOM_ORDER}, or set sticky='random'", _has_random_sticky_sets),
+    Row(rules.EVEN_STICKY_SETS, "gossip", {"sticky": "random"}, _has_random_sticky_sets),
 )
