@@ -14,17 +14,20 @@ from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import get_method_name, group_by_task
 from ...results.trials.summaries import direction, find_primary_metric
-from ...results.trials.variants import Variant
+from ...results.trials.variants import Variant, name_variants
 from ..style import line_style, marker, plain_text, wrap_text
 from .axes import clip_to_unit_interval
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
+    from matplotlib.axis import Axis
     from matplotlib.figure import Figure
 
 
 _GREY = "#7F7F7F"
-_METHOD_OFFSET = 0.012  # horizontal offset between methods, as a fraction of the width
+_MAX_CURVES = 12  # with more variants than this, a curve shows the best variants of a method
+_MAX_TICKS = 7
+_LABEL_HEIGHT = 0.06  # height of a control's label, as a fraction of the panel
 _ROUNDING = 1e-9  # values below this fraction of the largest value count as zero
 _CHARACTERS_PER_INCH = 13  # characters per inch in the legend
 _HANDLE_WIDTH = 7  # width of a legend handle, in characters
@@ -59,7 +62,8 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
 
     Each task has a panel. A line joins the best variants of a method. Controls and variants without any cost are grey
     lines. If no cost is logged, variants stand side by side. Tasks that differ only in their budget, a task parameter
-    with the name of the first count, are drawn as one curve, with a panel for each headline metric.
+    with the name of the first count, are drawn as one curve, with a panel for each headline metric. A variant then
+    stands at its budget, even if it has spent less.
 
     Args:
         opened: Log of the run.
@@ -76,7 +80,8 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
             "there is no quality to draw: no metric is listed in larger_is_better or smaller_is_better of a trial"
         )
 
-    methods = list(dict.fromkeys(point.method for panel in panels for point in panel.points))
+    all_points = [point for panel in panels for point in panel.points]
+    methods = list(dict.fromkeys(point.method for point in sorted(all_points, key=lambda p: p.variant.first.control)))
     if len(panels) <= 4:
         columns = min(len(panels), 2)
         panel_width, panel_height, title_width = 4.6, 3.1, 60
@@ -148,17 +153,25 @@ def _build_panel(log: NeuralLog, variants: Sequence[Variant], title: str, metric
     """Return the panel of the variants that have logged the metric."""
     cost = next((variant.first.counts[0] for variant in variants if variant.first.counts), "")
     points = []
-    for variant in variants:
+    for variant, name in zip(variants, _name_curves(variants), strict=True):
         logged = log.metrics(variant.first)
         if metric in logged:
             row = log.variant_values(variant, metric).summary(0.95, "t")
-            mean_cost = 0.0
-            if cost in logged:
-                mean_cost = float(log.variant_values(variant, cost).values.mean())
-            points.append(
-                Point(variant, get_method_name(variant), mean_cost, row["mean"], row["low"], row["high"], better)
-            )
+            position = float(log.variant_values(variant, cost).values.mean()) if cost in logged else 0.0
+            if position and _find_budget_parameter(variant):
+                position = variant.first.parameters[cost] or position
+            points.append(Point(variant, name, position, row["mean"], row["low"], row["high"], better))
     return Panel(title, metric, cost, points)
+
+
+def _name_curves(variants: Sequence[Variant]) -> list[str]:
+    """Return the curve of each variant: its method, with the options if a few variants each play several budgets."""
+    labels = name_variants(variants)
+    names = [labels[variant.key] for variant in variants]
+    budgets = len(group_by_task(variants))
+    if budgets > 1 and len(variants) == budgets * len(set(names)) and len(set(names)) <= _MAX_CURVES:
+        return names
+    return [get_method_name(variant) for variant in variants]
 
 
 def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> list[float]:
@@ -176,20 +189,19 @@ def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> 
 
     costs = sorted({point.cost for point in marked_points if point.cost})
     costs_differ = len(costs) > 1
-    spread = max(costs[-1] / costs[0], 1.5) if costs else 1.0
     for i, method in enumerate(methods):
         method_points = [point for point in marked_points if point.method == method]
-        # Shift the methods sideways, so that points of equal cost do not overlap.
-        offset = spread ** (_METHOD_OFFSET * (i - (len(methods) - 1) / 2))
-        x = [point.cost * offset for point in method_points]
+        x = [point.cost for point in method_points]
         if not costs_differ:  # all cost the same, so they stand side by side
             x = [marked_points.index(point) for point in method_points]
         if method_points:
             style = {"color": line_style(i)["color"], "markersize": 5, **marker(i)}
             _draw_method(axis, x, method_points, style, joined=costs_differ)
 
-    _scale_y_axis(axis, [point.mean for point in marked_points or points])
-    _draw_levels(axis, line_points)
+    has_budgets = costs_differ and bool(_find_budget_parameter(points[0].variant))
+    levels = [point.mean for point in line_points if has_budgets and point.mean > negligible]
+    _scale_y_axis(axis, [point.mean for point in marked_points], levels)
+    _draw_levels(axis, line_points, has_budgets=has_budgets)
     clip_to_unit_interval(axis, (point.mean for point in points))
     if line_points and not costs_differ:
         axis.set_xlim(-0.5, 1.15 * len(marked_points) - 0.6)  # room for the labels of the horizontal lines
@@ -197,12 +209,34 @@ def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> 
     axis.set_xticks([])
     if costs_differ:
         axis.set_xscale("log")
-        axis.set_xticks([], minor=True)
-        ticks = [cost for k, cost in enumerate(costs) if not k or cost > spread**0.12 * costs[k - 1]]
-        axis.set_xticks(ticks, [count_text(cost) for cost in ticks])
+        _set_round_ticks(axis.xaxis, costs if has_budgets else ())
+    if axis.get_yscale() == "log":
+        _set_round_ticks(axis.yaxis)
     axis.grid(axis="y", linewidth=0.3)
     axis.tick_params(labelsize=7)
     return costs
+
+
+def _set_round_ticks(axis: Axis, budgets: Sequence[float] = ()) -> None:
+    """Label a logarithmic axis in plain digits: at the budgets if they have room, and otherwise at round numbers."""
+    from matplotlib.ticker import LogLocator, MaxNLocator
+
+    low, high = axis.get_view_interval()
+    ticks = list(budgets)
+    if not ticks or np.diff(np.log(ticks)).min() < np.log(high / low) / (2 * _MAX_TICKS):
+        for locator in (LogLocator(numticks=_MAX_TICKS), LogLocator(subs=(1, 2, 5)), MaxNLocator(4)):
+            ticks = [tick for tick in locator.tick_values(low, high) if low <= tick <= high]
+            if len(ticks) > 2:
+                break
+    axis.set_ticks([], minor=True)
+    axis.set_ticks(ticks, [_format_tick(tick) for tick in ticks])
+
+
+def _format_tick(value: float) -> str:
+    """Format a number as in 0.05, 1,500, 20k or 3M."""
+    if value >= 1e4:
+        return f"{value / 1e6:,g}M" if value >= 1e6 else f"{value / 1e3:g}k"
+    return f"{value:,g}"
 
 
 def _draw_method(
@@ -220,34 +254,51 @@ def _draw_method(
     axis.plot(*zip(*(line or [(x[0], points[0].mean)]), strict=True), linewidth=1, label=label, **style)
 
 
-def _scale_y_axis(axis: Axes, values: Sequence[float]) -> None:
-    """Fix the y limits, and use a logarithmic scale if the values differ by orders of magnitude."""
+def _scale_y_axis(axis: Axes, values: Sequence[float], levels: Sequence[float]) -> None:
+    """Fix the y limits. The scale is logarithmic if the values and the levels to show differ by orders of magnitude."""
+    values = [*values, *levels]
     if min(values) > 0 and max(values) > _LOG_SCALE_RATIO * min(values):
         axis.set_yscale("log")
     low, high = axis.get_ylim()
+    if axis.get_yscale() == "log":  # an interval that reaches 0 must not stretch the axis
+        low, high = min(values) / 1.5, max(values) * 1.5
     if axis.get_yscale() == "linear":
         low, high = low - 0.15 * (high - low), high + 0.15 * (high - low)
     axis.set_ylim(low, high)
 
 
-def _draw_levels(axis: Axes, points: Sequence[Point]) -> None:
+def _draw_levels(axis: Axes, points: Sequence[Point], *, has_budgets: bool) -> None:
     """Draw controls as labelled horizontal lines; for a control far outside, write its name and value at the edge."""
     above: list[str] = []
     below: list[str] = []
-    for point in points:
+    inside = []
+    for point in {(point.method, point.mean): point for point in points}.values():  # once for all budgets
         low, high = axis.get_ylim()
         span = high - low if axis.get_yscale() == "linear" else 0.0
         if low - span <= point.mean <= high + span:
             axis.set_ylim(min(low, point.mean - 0.05 * span), max(high, point.mean + 0.15 * span))
-            axis.axhline(point.mean, color=_GREY, linewidth=1, linestyle=":")
-            _annotate_edge(axis, point.method, point.mean, ("axes fraction", "data"), "bottom")
+            inside.append(point)
         else:
             outside = above if point.mean > high else below
             outside.append(f"{point.method}: {number(point.mean, 3)}")
-    _annotate_edge(axis, "\n".join(f"{text} ↑" for text in dict.fromkeys(above)), 0.97, "axes fraction", "top")
-    _annotate_edge(axis, "\n".join(f"{text} ↓" for text in dict.fromkeys(below)), 0.03, "axes fraction", "bottom")
+    _annotate_edge(axis, "\n".join(f"{text} ↑" for text in dict.fromkeys(above)), 0.97, "top")
+    _annotate_edge(axis, "\n".join(f"{text} ↓" for text in dict.fromkeys(below)), 0.03, "bottom")
+
+    # Curves over budgets approach a level from the worse side, and on the right. So its label stands opposite.
+    is_below = has_budgets and any(point.better == "smaller" for point in points)
+    to_fraction = axis.transScale + axis.transLimits
+    labels: dict[float, list[str]] = {}  # lines that are too close for a label each share one label
+    for point in sorted(inside, key=lambda point: point.mean, reverse=not is_below):
+        axis.axhline(point.mean, color=_GREY, linewidth=1, linestyle=":")
+        height = to_fraction.transform((1, point.mean))[1] - 0.01 * is_below
+        label_height = next((other for other in labels if abs(other - height) < _LABEL_HEIGHT), height)
+        labels.setdefault(label_height, []).append(point.method)
+    for height, names in labels.items():
+        text = ", ".join(dict.fromkeys(names))
+        _annotate_edge(axis, text, height, "top" if is_below else "bottom", "left" if has_budgets else "right")
 
 
-def _annotate_edge(axis: Axes, text: str, y: float, coordinates: Any, va: str) -> None:
-    """Write grey text at the right edge of a panel."""
-    axis.annotate(plain_text(text), (0.99, y), xycoords=coordinates, ha="right", va=va, fontsize=7, color=_GREY)
+def _annotate_edge(axis: Axes, text: str, y: float, va: str, side: str = "right") -> None:
+    """Write grey text at an edge of a panel, at a fraction of the panel's height."""
+    x = 0.99 if side == "right" else 0.01
+    axis.annotate(plain_text(text), (x, y), xycoords="axes fraction", ha=side, va=va, fontsize=7, color=_GREY)
