@@ -65,12 +65,7 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
     import pandas as pd
 
     need_torch("computing KID or LPIPS")
-    if judge == "lpips":
-        compare = _load_lpips()
-    elif judge == "inception":
-        compare = _make_kid(_load_inception())
-    else:
-        compare = _make_kid(_load_feature_model(judge))
+    compare = _load_lpips() if judge == "lpips" else _make_kid(load_feature_extractor(judge))
 
     rows = []
     white = find_white_levels(map(log.kept, log.trials))
@@ -80,9 +75,8 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
         paired = sorted(generated.keys() & real.keys())
         if len(paired) < MIN_IMAGES or generated[paired[0]].ndim != 3:
             continue
-        interval = mean_interval(
-            compare(*(np.stack([_to_rgb_bytes(part[r]) for r in paired]) for part in (generated, real)))
-        )
+        images = (to_rgb_bytes(np.stack([part[r] for r in paired])) for part in (generated, real))
+        interval = mean_interval(compare(*images))
         metric = "lpips" if judge == "lpips" else "kid"
         rows.append(
             (trial_record.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(paired))
@@ -113,13 +107,20 @@ def kid_parts(x: FloatArray, y: FloatArray) -> FloatArray:
     return parts
 
 
-def _make_kid(features: Callable[[Images], FloatArray]) -> Callable[[Images, Images], FloatArray]:
-    """Return a function that computes KID's pseudo-values. Features of real images, which trials share, are cached."""
-    real_features: dict[bytes, FloatArray] = {}
+def load_feature_extractor(judge: str) -> Callable[[Images], FloatArray]:
+    """Return a function that computes features (n, d) for KID, by "inception" or an image model of transformers."""
+    features = _load_inception() if judge == "inception" else _load_feature_model(judge)
 
     def extract_features(images: Images) -> FloatArray:
         parts = [features(images[first : first + BATCH_SIZE]) for first in range(0, len(images), BATCH_SIZE)]
         return np.concatenate(parts).astype(np.float64)
+
+    return extract_features
+
+
+def _make_kid(extract_features: Callable[[Images], FloatArray]) -> Callable[[Images, Images], FloatArray]:
+    """Return a function that computes KID's pseudo-values. Features of real images, which trials share, are cached."""
+    real_features: dict[bytes, FloatArray] = {}
 
     def compare(generated: Images, real: Images) -> FloatArray:
         key = sha256(real.tobytes()).digest()
@@ -199,7 +200,7 @@ def _find_weights(judge: str) -> Path:
     return path
 
 
-def _to_rgb_bytes(picture: NDArray[Any]) -> Images:
-    """Convert an image (C, H, W) in [-1, 1] to 8-bit RGB, which the networks expect."""
-    levels = np.clip(np.rint((picture + 1) * 127.5), 0, 255).astype(np.uint8)
-    return np.broadcast_to(levels, (3, *levels.shape[1:]))
+def to_rgb_bytes(images: NDArray[Any]) -> Images:
+    """Convert images (n, C, H, W) in [-1, 1] to 8-bit RGB, which the networks expect."""
+    levels = np.clip(np.rint((images + 1) * 127.5), 0, 255).astype(np.uint8)
+    return levels.repeat(3 // levels.shape[1], axis=1)

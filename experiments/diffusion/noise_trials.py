@@ -21,7 +21,7 @@ from bandits.neural.methods.diffusion.noise_search import rewards
 from bandits.neural.pipelines.offloading import OFFLOADS
 from bandits.registry import entries, find, lookup
 
-from .photographs import FAMILIES, MAX_SIDE, picture
+from .photographs import FAMILIES, MAX_SIDE, picture, tile_images
 from .restoration_trials import has_fractional_stride
 
 if TYPE_CHECKING:
@@ -36,7 +36,6 @@ __all__ = ["NoiseDigits", "NoisePipeline"]
 
 POLICIES = ("find", "find_unclipped", "reinforce", "cross_entropy")
 METHODS = (*POLICIES, "best_of_n", "none")
-_GRID_SIDE = 3  # images on a side of the grid that is kept for the report
 _CHUNK = 10  # images that a pre-trained network takes at once, so that best-of-N fits into memory
 
 
@@ -95,7 +94,7 @@ class NoiseSearch(ABC):
             images, scores = self._deliver(rollouts)
             row = {"reward": float(scores.mean()), "best_reward": max(rollouts.rewards), "calls": len(rollouts.rewards)}
             rows.append(row | self.measure(replication, images.cpu(), scores))
-            grids.append(_tile_images(images))
+            grids.append(tile_images(images))
             if self._saves_images and replication in batch.kept_replications:
                 for number, image in enumerate(images):
                     save_image(image, batch.folder(replication) / f"{number}.png")
@@ -324,12 +323,3 @@ def _compute_distances(a: Tensor, b: Tensor) -> Tensor:
     import torch
 
     return torch.cdist(a.flatten(1).double(), b.flatten(1).double()) / math.sqrt(a[0].numel())
-
-
-def _tile_images(images: Tensor) -> Tensor:
-    """Tile the first images (n, C, H, W) into one square image, with a grey line after each."""
-    from torch.nn.functional import pad
-
-    side = min(_GRID_SIDE, math.isqrt(len(images)))
-    tiles = pad(images[: side**2], (0, 1, 0, 1)).unflatten(0, (side, side))
-    return tiles.permute(2, 0, 3, 1, 4).flatten(3).flatten(1, 2)

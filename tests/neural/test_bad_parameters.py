@@ -176,6 +176,7 @@ VALID_PROBES = {
     "learning_rate": [None],
     "group_size": [None],
     "classifier": ["a"],
+    "judge": ["a"],
     "label": ["a"],
     "many": [],
     "away": [[]],
@@ -200,7 +201,7 @@ MAY_EXCEED_ONE = (
 )
 REQUIRED_ARGUMENTS = {
     name: {"model": "a folder"}
-    for name in ("restore_photographs", "edit_photographs", "style_photographs", "noise_pipeline")
+    for name in ("restore_photographs", "edit_photographs", "style_photographs", "noise_pipeline", "sample_pipeline")
 }
 
 

@@ -47,6 +47,9 @@ TRIALS = {
     ],
     "noise_digits": [{"method": method, "calls": 8, "samples": 4, **DIGITS} for method in noise_trials.METHODS],
     "gaussian_ddim": [{"steps": 2, "samples": 4, "eta": 0.5}],
+    "sample_mixture": [
+        {"method": method, "scale": 3.0, "samples": 4, "fine": 5} for method in ("exact", "ddpm", "heun", "unipc")
+    ],
     "attention_regression": [
         {"method": method, "data": "linear" if method == "linear" else "diabetes", "examples": 5, "steps": 1}
         for method in attention_regression.METHODS
@@ -98,7 +101,11 @@ PIPELINE_TRIALS = {  # the test adds the folder of a pipeline
     "restore_photographs": [
         {"method": method, "operator": operator, "steps": 2, "factor": 2}
         for method, operator in (("psld", "box"), ("stsl", "pool"), ("codec_ceiling", "motion_blur"))
-    ]
+    ],
+    "sample_pipeline": [
+        {"method": method, "prompt": "a", "evaluations": 6, "samples": 3, "fine": 5}
+        for method in ("ddim", "dpm_solver")
+    ],
 }
 
 

@@ -12,7 +12,7 @@ from ..devices import number_type
 from ..errors import AdapterError
 from .adapter import Adapter
 from .folder import INDEX, Pipeline, check_parts, hash_pipeline_files, locate_part, open_pipeline, read_settings
-from .schedule import noise_of
+from .schedule import interpolate_alphas, noise_of
 from .stable_diffusion import load_scheduler, read_scheduler
 
 PARTS = ("unet", "scheduler")
@@ -69,7 +69,8 @@ class PixelDiffusion(Adapter):
     def eps(self, z: Tensor, t: Tensor, cond: None = None) -> Tensor:
         """Predict the noise in images z (B, C, H, W) at indices t (B,)."""
         out: Tensor = self.unet(z.to(number_type(self.unet)), t, return_dict=False)[0].to(z.dtype)
-        return noise_of(self._prediction, out[:, : z.shape[1]], z, self._alphas[t])  # further channels hold variances
+        alpha = interpolate_alphas(self._alphas, t)
+        return noise_of(self._prediction, out[:, : z.shape[1]], z, alpha)  # further channels hold variances
 
     def encode(self, x: Tensor) -> Tensor:
         """Return the images unchanged."""

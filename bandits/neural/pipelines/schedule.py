@@ -158,6 +158,14 @@ def _from_betas(betas: Tensor, set_alpha_to_one: bool) -> Schedule:
     return Schedule(tuple(alphas), final_alpha)
 
 
+def interpolate_alphas(alphas: Tensor, t: Tensor) -> Tensor:
+    """Return the alphas (N,) at the indices t (B,). At fractional indices, log(sigma) is interpolated linearly."""
+    if not t.is_floating_point():
+        return alphas[t]
+    below = t.long().clamp(0, len(alphas) - 2)
+    return torch.lerp(alphas[below].logit(), alphas[below + 1].logit(), (t - below).to(alphas)).sigmoid()
+
+
 def noise_of(prediction: str, out: Tensor, z: Tensor, alpha: Tensor) -> Tensor:
     """Convert a network's output, of any type in `PREDICTIONS`, to the noise in ``z``.
 

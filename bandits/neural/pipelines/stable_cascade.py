@@ -185,7 +185,9 @@ class StableCascade:
         dtype = number_type(self.prior)
         words, pooled, image = (part.to(dtype).expand(len(z), -1, -1) for part in cond)
         inputs = {"clip_text": words, "clip_text_pooled": pooled, "clip_img": image}
-        noise: Tensor = self.prior(z.to(dtype), self._times[t].to(dtype), **inputs, return_dict=False)[0]
+        below, above = self._times[t.floor().long()], self._times[t.ceil().long()]
+        time = below + (t % 1) * (above - below)
+        noise: Tensor = self.prior(z.to(dtype), time.to(dtype), **inputs, return_dict=False)[0]
         return noise.to(z.dtype)
 
     def style(self, x: Tensor) -> Tensor:

@@ -16,7 +16,7 @@ from ..errors import AdapterError, ScheduleError
 from ..training.model_files import hash_weights
 from .adapter import Adapter
 from .folder import INDEX, Pipeline, check_parts, locate_part, open_pipeline, read_settings, silence_libraries
-from .schedule import PREDICTIONS, Schedule, noise_of, respace
+from .schedule import PREDICTIONS, Schedule, interpolate_alphas, noise_of, respace
 
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "tokenizer")
 CONFIGS = ("unet/config.json", "vae/config.json", "text_encoder/config.json", "scheduler/scheduler_config.json")
@@ -100,7 +100,7 @@ class StableDiffusion(Adapter):
             raise AdapterError("a Stable Diffusion network needs a condition: prompt('') makes the empty one")
         inputs = self._inputs(cond, z)
         out: Tensor = self.unet(z.to(number_type(self.unet)), t, **inputs, return_dict=False)[0].to(z.dtype)
-        return noise_of(self.prediction, out, z, self._alphas[t])
+        return noise_of(self.prediction, out, z, interpolate_alphas(self._alphas, t))
 
     def _inputs(self, cond: Any, z: Tensor) -> dict[str, Any]:
         """Return the network's keyword arguments for a condition and a batch of latents z."""

@@ -13,6 +13,7 @@ from neural_models import noise
 from tiny_pipelines import add_projection, diffusers, make_text_encoder
 
 from bandits import load as open_log
+from bandits import trial
 from bandits.experiments.diffusion.style_photographs import StylePhotographs
 from bandits.neural.batch import Batch
 from bandits.neural.errors import AdapterError
@@ -266,3 +267,17 @@ def test_shared_text_encoder_leaves_the_device(folder, gpu):
     assert cascade.prompt("a").words.is_cuda
     assert cascade.decode(z, "a", [torch.Generator().manual_seed(0)], steps=1).is_cuda
     assert cascade.pipeline.text_encoder.device.type == "cpu"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("spacing", ["trailing", "karras"])
+def test_prior_is_sampled_by_a_scheduler_and_decoded(folder, spacing):
+    task = {"model": str(folder), "prompt": "a", "size": 128, "samples": 3, "fine": 9}
+    batch = Batch(1, [0], torch.device("cpu"))
+
+    trial("sample_pipeline", method="heun", options={"spacing": spacing}, **task).build().run(batch)
+
+    metrics = {name: float(values[0]) for _, name, values in batch.rows}
+    assert metrics["evaluations"] == 10
+    assert metrics["ode_error"] > 0
+    assert batch.tensors["samples"].shape[1] == 3

@@ -20,7 +20,7 @@ from torch import Tensor
 from bandits.errors import BadParameter
 from bandits.neural.errors import ShapeError
 from bandits.neural.noise import Noise
-from bandits.neural.pipelines.schedule import Schedule
+from bandits.neural.pipelines.schedule import Schedule, interpolate_alphas
 
 
 @dataclass(frozen=True)
@@ -193,7 +193,7 @@ class GMMEps:
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
         """Return the noise in ``z`` (B, ...) at the indices ``t`` (B,). ``cond`` is ignored."""
-        alpha = self._alphas[t]
+        alpha = interpolate_alphas(self._alphas, t)
         score = self.law.noised(alpha).score(z.flatten(1))
         return -((1 - alpha).sqrt().to(z).unsqueeze(-1) * score).view_as(z)
 
