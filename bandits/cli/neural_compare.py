@@ -73,6 +73,8 @@ def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
         say(f"Claim: {claim}")
     if sentence := summarise_outcomes(evaluate_claim(opened, comparisons)):
         say(f"This run: {sentence}.")
+        if opened.folder is not None and opened.folder.read_record().unequal_tuning:
+            say("But the methods are not tuned equally: see the note under the tables.")
 
 
 def print_separated(comparisons: Sequence[Comparison]) -> None:

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from functools import partial
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -116,8 +117,8 @@ def run(
         Option(
             metavar="N|NAME.PARAM=[V,V,..]",
             parser=tuning_data,
-            help="Choose each agent's best setting of a sweep on N other replications, or on other instances, such as "
-            "gaussian_side_observations.draw=100..119. The run then plays the chosen settings.",
+            help="Choose the best setting of each agent or neural method on N other replications, or on other "
+            "instances, such as gaussian_side_observations.draw=100..119. The run then plays these settings.",
         ),
     ] = None,
     pdb: Pdb = False,
@@ -134,8 +135,8 @@ def run(
 
     Example: bandits run --environment "bernoulli(means=[0.3,0.6])" --agents ucb1,imed --horizon 1000
     """
-    from ..runs.held_out import tune_and_run
-    from ..runs.update import Request, update
+    from ..runs.study import run_study
+    from ..runs.update import Request
     from .experiments import apply_changes, declare_from_options, find_experiment, list_study_files, read_tuning
     from .run_end import conclude_run, print_left_out
 
@@ -151,7 +152,7 @@ def run(
             remark(line)
 
         stopping.check(declaration)
-        _check_option_conflicts(declaration, stopping, part=part, tune=tune, dry_run=dry_run)
+        _check_option_conflicts(stopping, part=part, tune=tune, dry_run=dry_run)
         if part is not None:
             settings = replace(settings, part=_parse_part(part))
         request = Request(
@@ -172,29 +173,29 @@ def run(
             rule = StoppingRule.of(declaration.replications, stopping.max_replications, stopping.alpha, stopping.margin)
             result = start_until_separated(declaration, rule, out, settings, request.progress, batch)
         elif tune is not None:
-            result = tune_and_run(declaration, read_tuning(tune), out, request)
+            result = run_study(declaration, read_tuning(tune), out, request)
         else:
-            result = update(declaration, out, request)
+            result = run_study(declaration, None, out, request, _repeat_command())
 
     if display.quiet and changes.agents:
         print_left_out(result)
     conclude_run(result, display, figures=getattr(declaration, "figures", None))
 
 
-def _check_option_conflicts(
-    declaration: Declaration, stopping: Stopping, *, part: str | None, tune: str | None, dry_run: bool
-) -> None:
-    """Refuse options of ``run`` that exclude each other, or that a neural experiment does not support."""
-    from .experiments import refuse_for_neural
+def _repeat_command() -> str:
+    """Return this process's ``bandits run`` command without its ``--out``; empty if the process is another program."""
+    words = sys.argv[1:]
+    if words[:1] != ["run"]:
+        return ""
+    kept = [word for before, word in pairwise(["", *words]) if before != "--out" and not word.startswith("--out")]
+    return " ".join(["bandits", *map(shell_quote, kept)])
 
-    if part is not None:
-        if declaration.horizon is None:
-            refuse_for_neural("part")
-        if stopping.until_separated:
-            raise BadParameter("use either --part or --until-separated, not both: a part cannot know when to stop")
+
+def _check_option_conflicts(stopping: Stopping, *, part: str | None, tune: str | None, dry_run: bool) -> None:
+    """Refuse options of ``run`` that exclude each other."""
+    if part is not None and stopping.until_separated:
+        raise BadParameter("use either --part or --until-separated, not both: a part cannot know when to stop")
     if tune is not None:
-        if declaration.horizon is None:
-            raise BadParameter("--tune works only with agents and environments: for neural trials, use 'bandits tune'")
         others = {"part": part, "until-separated": stopping.until_separated, "dry-run": dry_run}
         if conflicts := [name for name, value in others.items() if value]:
             raise BadParameter(

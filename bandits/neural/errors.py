@@ -9,6 +9,7 @@ BanditsError
 │   ├── TokenError                  a text with tokens that a language model does not know, or too many
 │   ├── FeatureError                features that are not defined for the data
 │   ├── AdapterError                a pre-trained model that cannot be used as requested
+│   ├── UnsuitableMethod            a method that does not fit a model, and is left out of the run
 │   └── WeightsNotFound             no such folder of weights; nothing is ever downloaded unasked
 └── PlayError
     ├── OperatorError               an operator that fails the adjoint test
@@ -53,6 +54,10 @@ class FeatureError(BadParameter):
 
 class AdapterError(BadParameter):
     """A pre-trained model that cannot be used as requested."""
+
+
+class UnsuitableMethod(BadParameter):
+    """A method that does not fit the model. The run leaves the method's trial out."""
 
 
 class WeightsNotFound(BadParameter):

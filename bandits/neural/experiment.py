@@ -30,8 +30,10 @@ from ..simulation.declaring.sizes import MAX_REPLICATIONS, check_common_fields, 
 from ..simulation.declaring.sweeps import check_targets, expand_specs, parse_sweep
 from ..simulation.specs import Spec, are_equal_declarations, check_known_fields, compute_key
 from . import NOISE_VERSION
+from .errors import UnsuitableMethod
 from .trials.cells import Training, TrainingCell, TrialCell, read_trial_properties
 from .trials.interfaces import SupportsCheck, SupportsRun
+from .trials.tuning_settings import OPTIONS, set_paths, takes_path
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -107,6 +109,7 @@ class NeuralExperiment:
     pretrained: NeuralExperiment | None = None
     on_pixels: NeuralExperiment | None = None
     release: str | None = None
+    _swept_marks: Mapping[str, Sequence[Spec]] = field(default_factory=dict, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         """Validate and normalise the fields. The declaration is frozen from then on."""
@@ -135,6 +138,8 @@ class NeuralExperiment:
         """Return a copy with some fields replaced."""
         if "release" in changes and changes["release"] is None:
             changes = self._pin_trials(None) | changes
+        if not changes.keys().isdisjoint(_MARKED_TRIAL_FIELDS):
+            changes.setdefault("_swept_marks", {})
         return dataclasses.replace(self, **changes)
 
     def smoked(self) -> NeuralExperiment:
@@ -148,6 +153,8 @@ class NeuralExperiment:
 
     def override(self, target: str, value: Any) -> NeuralExperiment:
         """Return a copy with another value for ``name.parameter``, or ``*.parameter`` for all trials that have it.
+
+        ``*.options.omega`` is one option of the methods that take it.
 
         Raises:
             BadParameter: The target does not have this form, or is not in this experiment.
@@ -168,19 +175,32 @@ class NeuralExperiment:
     def _with_rows(self, rows: Sequence[Mapping[str, Any]]) -> NeuralExperiment:
         """Replace each trial that the targets name by one trial for each row of values."""
         check_targets(rows[0], {"*", *(spec.name for spec in self.trials)}, "trial", "psld.steps=100")
-        for parameter in (target[2:] for target in rows[0] if target.startswith("*.")):
-            self._require_parameter(parameter)
+        targets = {target: target.split(".", 1) for target in rows[0]}
+        has_options = any(path.startswith(OPTIONS) for _, path in targets.values())
+        for name, path in targets.values():
+            if path.startswith(OPTIONS):
+                if not any(name in ("*", spec.name) and takes_path(spec, path) for spec in self.trials):
+                    raise BadParameter(f"no method of this experiment has the option '{path.removeprefix(OPTIONS)}'")
+            elif name == "*":
+                self._require_parameter(path)
+
+        def set_row(spec: Spec, row: Mapping[str, Any]) -> Spec:
+            paths = {t: path for t, (name, path) in targets.items() if name in ("*", spec.name)}
+            return set_paths(spec, {path: row[t] for t, path in paths.items() if takes_path(spec, path)})
 
         def changed(specs: Sequence[Spec]) -> list[Spec]:
             """Set the values. Trials that differed in these parameters alone become one."""
-            new = expand_specs(specs, rows)
+            new = [set_row(spec, row) for spec in specs for row in rows] if has_options else expand_specs(specs, rows)
             return list({compute_key({spec.name: spec.identity}): spec for spec in new}.values())
 
-        # After a sweep, ``against`` and ``about`` would name several trials of a task, so both are cleared.
-        chosen: dict[str, Sequence[Spec]] = dict.fromkeys(_MARKED_TRIAL_FIELDS, ())
-        if len(rows) == 1:
-            chosen = {name: changed(getattr(self, name)) for name in _MARKED_TRIAL_FIELDS}
-        return self.replace(trials=changed(self.trials), **chosen)
+        # After a sweep, ``against`` and ``about`` would name several trials of a task, so only a tuning reads them.
+        marks = {name: changed(specs) for name, specs in self.list_marked_trials().items()}
+        kept_marks = {name: marks[name] if len(rows) == 1 and getattr(self, name) else () for name in marks}
+        return self.replace(trials=changed(self.trials), _swept_marks=marks, **kept_marks)
+
+    def list_marked_trials(self) -> dict[str, Sequence[Spec]]:
+        """Return ``against`` and ``about``; after a sweep, with every trial that the sweep has made of theirs."""
+        return {name: getattr(self, name) or self._swept_marks.get(name, ()) for name in _MARKED_TRIAL_FIELDS}
 
     def on(self, model: str, weights: str) -> NeuralExperiment:
         """Return a copy whose trials use the pre-trained model in this folder, with this digest.
@@ -301,9 +321,10 @@ class NeuralExperiment:
         return None
 
     def plan(self, *, lenient: bool = False, workers: int = 1) -> tuple[list[TrialCell | TrainingCell], list[LeftOut]]:
-        """Build every trial once, as a check. Return the cells, and the trials that ``lenient`` has left out.
+        """Build every trial once, as a check. Return the cells, and the trials that are left out.
 
-        This also runs the checks of each trial. Models that trials need come first, each once.
+        This also runs the checks of each trial, and leaves out a method that does not fit its model. Models that trials
+        need come first, each once.
 
         Args:
             lenient: Leave out invalid trials, with the error as the reason.
@@ -326,6 +347,9 @@ class NeuralExperiment:
             try:
                 cell = self._build_checked_cell(spec)
                 trainings |= {training.key: training for training in cell.trainings}
+            except UnsuitableMethod as error:
+                left_out.append(LeftOut("this model", spec.label, str(error)))
+                continue
             except excused as error:
                 left_out.append(LeftOut("", spec.label, str(error)))
                 continue
@@ -337,7 +361,9 @@ class NeuralExperiment:
                     "time: set at_once = 64 in its class for the former numbers, or at_once = 1 for these"
                 )
             reference, claimed = (cell.key in keys for keys in marked.values())
-            cells[cell.key] = dataclasses.replace(cell, reference=reference, claimed=claimed)
+            cells[cell.key] = dataclasses.replace(cell, reference=reference, claimed=claimed, position=len(cells))
+        if not cells and not lenient:
+            raise BadParameter(f"no method is left to run. {left_out[0].agent}: {left_out[0].reason}")
         return [*trainings.values(), *cells.values()], left_out
 
     def _build_checked_cell(self, spec: Spec) -> TrialCell:

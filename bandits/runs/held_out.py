@@ -13,13 +13,14 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from statistics import fmean
-from typing import Any
+from typing import Any, Unpack
 
-from ..analysis.results.goals import choose_cost_sign, find_cost_sign, warn_of_unknown_goal
+from ..analysis.results.goals import Criterion, choose_criterion
 from ..analysis.results.log import Log, load_regret
 from ..errors import BadParameter, NotLogged
-from ..io.store.run_entries import TuningEntry
+from ..io.store.run_entries import ExtraEntries, TuningEntry
 from ..io.store.run_folder import TUNING, RunFolder
+from ..scheduler.declaration import Declaration
 from ..scheduler.processes import exit_if_worker_importing
 from ..simulation.cell import Cell
 from ..simulation.declaring.values import format_parameters
@@ -28,7 +29,7 @@ from ..simulation.specs import Spec, compute_key
 from .run import Run, open_own_folder
 from .update import Request, check_updatable, update
 
-_TUNING_SEED_BIT = 2**63  # flipped in the seed; seed + 1 would tune on the reported data of the user's next seed
+TUNING_SEED_BIT = 2**63  # flipped in the seed; seed + 1 would tune on the reported data of the user's next seed
 _MIN_VALUES_FOR_EDGE = 3  # values of a parameter: of two, the better one is always at the edge
 
 
@@ -81,7 +82,7 @@ class Tuning:
         replications = study.replications if self.replications is None else self.replications
         return self._replace_instances(study).replace(
             agents=candidates,
-            seed=study.seed ^ _TUNING_SEED_BIT,
+            seed=study.seed ^ TUNING_SEED_BIT,
             replications=replications,
             checkpoints=(study.horizon,),
             every=None,
@@ -125,34 +126,48 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
     tuning_experiment = tuning.experiment_for(study)
     for spec in (*study.agents, *study.environments):
         _ = spec.parameters  # a mistake in an agent that is not tuned shows now, not after the tuning
-    folder = RunFolder.reserve(study.name) if out is None else RunFolder(out)
-    check_updatable(folder)
-
-    tuning_request = replace(request, say=lambda line: request.say(f"tuning: {line}"))
-    tuning_run = update(tuning_experiment, folder.get_subfolder(TUNING).place, tuning_request, role="tuning")
+    tuning_run = run_tuning(tuning_experiment, out, request)
     if tuning_run.failures or tuning_run.interrupted:
-        return replace(tuning_run, tunes=folder.place)
+        return tuning_run
 
     log = load_regret(tuning_run.place)
-    metric = _choose_metric(log, tuning.metric)
-    costs = _compute_costs(log, tuning_run.cells, metric)  # type: ignore[arg-type]  # the cells of a simulation
-    warn_of_unknown_goal(log.cells, metric)
+    criterion = choose_criterion(log.cells, _choose_metric(log, tuning.metric))
+    costs = _compute_costs(log, tuning_run.cells, criterion)  # type: ignore[arg-type]  # the cells of a simulation
+    criterion.warn_of_unknown_goal()
     groups = group_settings_by_agent(study)
-    best_settings = [_choose_best_setting(settings, costs, metric) for settings in groups]
+    best_settings = [_choose_best_setting(settings, costs, criterion.metric) for settings in groups]
     entry: TuningEntry = {
-        "metric": metric,
-        "goal": {1.0: "min", -1.0: "max", None: None}[find_cost_sign(log.cells, metric)],
+        "metric": criterion.metric,
+        "goal": criterion.goal,
         "replications": tuning_experiment.replications,
         "environments": len(tuning_experiment.environments),
         "other_instances": bool(tuning.instances),
         "agents": [
-            {"chosen": best.label, "settings": len(settings), "at_edge": _find_edge_parameters(best, settings)}
+            {
+                "chosen": best.label,
+                "settings": len(settings),
+                "at_edge": find_edge_parameters(best.parameters, [spec.parameters for spec in settings]),
+            }
             for best, settings in zip(best_settings, groups, strict=True)
         ],
     }
+    return run_chosen(study.replace(agents=best_settings), tuning_run, request, tuning=entry)
 
+
+def run_tuning(experiment: Declaration, out: str | Path | None, request: Request) -> Run:
+    """Run the experiment that compares the settings, in the subfolder ``tuning`` of the study's folder."""
+    folder = RunFolder.reserve(experiment.name) if out is None else RunFolder(out)
+    check_updatable(folder)
+
+    tuning_request = replace(request, say=lambda line: request.say(f"tuning: {line}"))
+    tuning_run = update(experiment, folder.get_subfolder(TUNING).place, tuning_request, role="tuning")
+    return replace(tuning_run, tunes=folder.place)
+
+
+def run_chosen(study: Declaration, tuning_run: Run, request: Request, **entries: Unpack[ExtraEntries]) -> Run:
+    """Run the chosen settings in the folder that `run_tuning` has tuned."""
     open_own_folder(tuning_run)  # the study's folder may have been replaced, along with the tuning in it
-    run = update(study.replace(agents=best_settings), folder.place, request, tuning=entry)
+    run = update(study, tuning_run.tunes, request, **entries)
     return replace(run, wall_s=run.wall_s + tuning_run.wall_s)
 
 
@@ -181,15 +196,14 @@ def _choose_metric(log: Log, requested_metric: str | None) -> str:
     return requested_metric or main_metrics.pop()
 
 
-def _compute_costs(log: Log, cells: Sequence[Cell], metric: str) -> dict[str, dict[str, float]]:
+def _compute_costs(log: Log, cells: Sequence[Cell], criterion: Criterion) -> dict[str, dict[str, float]]:
     """Return the mean of the metric at the horizon, negated if more is better: by setting, then by environment."""
     info_by_key = {info.cell: info for info in log.cells}
-    sign = choose_cost_sign(log.cells, metric)
     costs: dict[str, dict[str, float]] = {}
     for cell in cells:
-        values = log.values(info_by_key[cell.key], metric, cell.horizon)[1]
+        values = log.values(info_by_key[cell.key], criterion.metric, cell.horizon)[1]
         mean = float(values.mean()) if values.size else math.nan
-        costs.setdefault(_hash_spec(cell.agent), {})[_hash_spec(cell.environment)] = sign * mean
+        costs.setdefault(_hash_spec(cell.agent), {})[_hash_spec(cell.environment)] = criterion.sign * mean
     return costs
 
 
@@ -216,14 +230,14 @@ def _choose_best_setting(settings: Sequence[Spec], costs: Mapping[str, Mapping[s
     return settings[min(finite_costs, key=finite_costs.__getitem__)]
 
 
-def _find_edge_parameters(best: Spec, settings: Sequence[Spec]) -> list[str]:
+def find_edge_parameters(best: Mapping[str, Any], settings: Sequence[Mapping[str, Any]]) -> list[str]:
     """Return the numeric parameters, such as ``learner.c``, whose best value is the least or the largest tried."""
     edges = []
-    for name, value in best.parameters.items():
-        values = [spec.parameters.get(name) for spec in settings]
+    for name, value in best.items():
+        values = [setting.get(name) for setting in settings]
         if isinstance(value, Spec):
-            inner_settings = [inner for inner in values if isinstance(inner, Spec)]
-            edges += [f"{name}.{path}" for path in _find_edge_parameters(value, inner_settings)]
+            inner_settings = [inner.parameters for inner in values if isinstance(inner, Spec)]
+            edges += [f"{name}.{path}" for path in find_edge_parameters(value.parameters, inner_settings)]
             continue
 
         numbers = {number for number in values if isinstance(number, int | float)}  # a sweep may also try None

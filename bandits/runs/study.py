@@ -24,6 +24,7 @@ from ..simulation.experiment import Experiment
 from ..text.terminal import remark
 from .code_state import find_diverged_modules
 from .held_out import Tuning, tune_and_run
+from .run import Run
 from .update import Request, update
 
 
@@ -46,7 +47,8 @@ def run(
         out: Run folder or URI; by default a new folder, ``results/<name>-<UTC time>``.
         tune: Choose each agent's best setting of a sweep first, and report the chosen settings on fresh replications.
             True or a number tunes on other replications of the same environments. A dict, such as
-            ``{"gaussian_side_observations.draw": range(100, 120)}``, tunes on other instances.
+            ``{"gaussian_side_observations.draw": range(100, 120)}``, tunes on other instances. In a neural
+            experiment, each method gets its best setting for each task.
         settings: Backend and workers, as `bandits.scheduler.Settings`; by default all cores.
         rerun: Names or labels of agents, environments or trials to play again, even if they seem up to date.
 
@@ -78,13 +80,7 @@ def run(
     request.check(experiment)
     _warn_of_diverged_modules(experiment, request.settings)
 
-    if tune is False:
-        result = update(experiment, out, request)
-    elif isinstance(experiment, Experiment):
-        result = tune_and_run(experiment, Tuning.of(tune), out, request)
-    else:
-        raise BadParameter("tune works only with agents and environments: for neural trials, use 'bandits tune'")
-
+    result = run_study(experiment, None if tune is False else Tuning.of(tune), out, request)
     if result.lost is not None:
         raise BackendLost(f"{result.lost}. Finished parts are kept in {result.place}: repeat the call")
     if result.interrupted:
@@ -95,6 +91,21 @@ def run(
     for line in list_caveats(RunFolder(result.place)):
         remark(line)
     return load(result.place)
+
+
+def run_study(
+    study: Experiment | NeuralExperiment,
+    tuning: Tuning | None,
+    out: str | Path | None,
+    request: Request,
+    command: str = "",
+) -> Run:
+    """Run a study of either kind, after its tuning if it has one. ``command`` is as for `run_trials`."""
+    if isinstance(study, NeuralExperiment):
+        from .held_out_trials import run_trials
+
+        return run_trials(study, tuning, out, request, command)
+    return update(study, out, request) if tuning is None else tune_and_run(study, tuning, out, request)
 
 
 def _warn_of_diverged_modules(experiment: Declaration, settings: Settings) -> None:

@@ -99,6 +99,7 @@ class Restore(MethodTrial):
         checks.whole("samples", samples, 1, 10_000)
 
         options = dict(self.restorer.check_options(options, self.filled_options))
+        self._has_options = bool(options)
         accepted = self.restorer.options
         if self.restorer.takes_steps:
             accepted += ("steps",)
@@ -117,6 +118,10 @@ class Restore(MethodTrial):
             options.setdefault("projection", "pinv" if operator == "pool" else "adjoint")
         shared = {"steps": steps, "sigma_y": sigma_y}
         self.parameters = options | {name: value for name, value in shared.items() if name in accepted}
+
+    def has_stored_tuning(self) -> bool:
+        """Return whether the study gives options: those of the package's studies are tuned, or the authors'."""
+        return self._has_options
 
     def _restore(self, operator: Any, y: Tensor, noise: Noise, schedule: Schedule, **inputs: Any) -> Restored:
         """Apply the method once. ``inputs`` are the models and the sampler's settings."""

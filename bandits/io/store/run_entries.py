@@ -87,11 +87,12 @@ class StoppingEntry(TypedDict):
 
 
 class ChoiceEntry(TypedDict):
-    """The setting that ``--tune`` has chosen for one agent."""
+    """The setting that ``--tune`` has chosen for one agent, or for one method and task."""
 
     chosen: str
     settings: int
     at_edge: list[str]
+    values: NotRequired[dict[str, Any]]  # of a trial's tuned parameters
 
 
 class TuningEntry(TypedDict):
@@ -102,6 +103,8 @@ class TuningEntry(TypedDict):
     replications: int
     environments: int
     other_instances: bool
+    validation_data: NotRequired[bool]  # whether the trials were evaluated on their validation part
+    shares_items: NotRequired[bool]  # whether trials were tuned on the images or texts of the results
     agents: list[ChoiceEntry]
 
 
@@ -146,4 +149,5 @@ class ExtraEntries(TypedDict, total=False):
 
     role: Role
     tuning: TuningEntry
+    unequal_tuning: str
     tuned: SearchEntry

@@ -26,7 +26,8 @@ def list_run_notes(folder: RunFolder) -> list[str]:
     if record.is_archive:
         return [f"An update of the run has replaced these results: {folder.place}."]
     try:
-        return [*_describe_tuning(folder, record), *_describe_changed_files(folder, record)]
+        unequal = [record.unequal_tuning] if record.unequal_tuning else []
+        return [*_describe_tuning(folder, record), *unequal, *_describe_changed_files(folder, record)]
     except (KeyError, TypeError, ValueError, AttributeError):
         return [f"{folder.place}/run.json has a malformed record of its sources or its tuning: they are not checked."]
 
@@ -37,7 +38,11 @@ def _describe_tuning(folder: RunFolder, record: RunRecord) -> list[str]:
     if tuning is None:
         return []
 
-    if tuning["other_instances"]:
+    if record.is_neural:
+        data = count(tuning["replications"], "other seed")
+        if tuning["other_instances"] or tuning["validation_data"]:
+            data = f"{'other instances' if tuning['other_instances'] else 'validation data'}, with {data}"
+    elif tuning["other_instances"]:
         instances = count(tuning["environments"], "tuning instance")
         data = f"{instances}, {count(tuning['replications'], 'replication')} each"
     else:
@@ -56,7 +61,13 @@ def _describe_tuning(folder: RunFolder, record: RunRecord) -> list[str]:
     if "goal" in tuning and tuning["goal"] is None:
         lines.append(f"The study states no goal for {tuning['metric']}, so the least mean was chosen.")
 
-    shared_tables = _list_tables(record.environments)
+    if tuning.get("shares_items"):
+        lines.append(
+            "Not held out: the tuning used the same items as these results, so tuned methods can look too good. Tune "
+            'on other data, as in --tune "*.images=[FOLDER]".'
+        )
+
+    shared_tables = set() if record.is_neural else _list_tables(record.environments)
     if shared_tables and tuning["other_instances"]:
         with suppress(RunFolderError):  # the run was copied without its tuning
             tuning_run = RunFolder.open(folder.get_subfolder(TUNING).place)

@@ -122,6 +122,7 @@ class RunRecord:
     role = _Entry[Role | None]("role", None)  # of a run in a subfolder of another run
     stopping = _Entry[StoppingEntry | None]("sequential", None)
     agent_tuning = _Entry[TuningEntry | None]("tuning", None)  # of a study whose settings ``--tune`` has chosen
+    unequal_tuning = _Entry[str]("unequal_tuning", "")  # the warning, if the tuning of a neural study favours a method
     search = _Entry[SearchEntry]("tuned", {})  # of a hyperparameter search; empty for other runs
 
     # Progress and outcome

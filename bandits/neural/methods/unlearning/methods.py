@@ -184,6 +184,7 @@ class UnlearningTrial(MethodTrial):
     method_kind: ClassVar = "unlearner"
     _controls: ClassVar[tuple[str, ...]] = ()
     _is_regression: ClassVar[bool] = False
+    _has_stored_tuning = False
 
     @classmethod
     def accept_entry(cls, entry: Entry) -> Unlearner | None:
@@ -195,7 +196,12 @@ class UnlearningTrial(MethodTrial):
 
     def _configure_method(self, name: str, options: Mapping[str, float] | None, study: str) -> Method:
         self.require_method(name)
+        self._has_stored_tuning = options is None and name in TUNED.get(study, {})
         return Method(name, (name,), options, study)
+
+    def has_stored_tuning(self) -> bool:
+        """Return whether the options are those of `TUNED`."""
+        return self._has_stored_tuning
 
 
 def _register_built_in(name: str, address: str, options: str, summary: str, **traits: Any) -> None:

@@ -1,0 +1,328 @@
+"""Hyperparameter tuning of neural trials with held-out evaluation, as `held_out` does it for agents.
+
+Each method gets one setting for each task, which the deciding metric chooses on another seed. A seed holds out no rows,
+so built-in trials with a validation part are tuned on that part.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Sequence
+from pathlib import Path
+from statistics import fmean
+
+from ..analysis.results.grouping import group_by
+from ..analysis.results.trial_log import NeuralLog, open_log
+from ..analysis.results.trials.summaries import find_primary_metric
+from ..errors import BadParameter, NotLogged
+from ..io.store.run_entries import ChoiceEntry, ExtraEntries, TuningEntry
+from ..io.store.run_folder import RunFolder
+from ..neural.added_methods import identify_task
+from ..neural.experiment import NeuralExperiment
+from ..neural.methods.registration import LibraryMethod
+from ..neural.trials.cells import TrialCell, read_trial_properties
+from ..neural.trials.tuning_settings import (
+    OPTIONS,
+    Setting,
+    find_method,
+    group_settings,
+    is_tuned_by_default,
+    show_changes,
+)
+from ..scheduler.isolated_call import IsolatedCall
+from ..scheduler.processes import exit_if_worker_importing
+from ..simulation.declaring.values import format_parameters
+from ..simulation.specs import Spec
+from ..text.wording import join_first_names
+from .declarations import plan_experiment
+from .held_out import TUNING_SEED_BIT, Tuning, find_edge_parameters, run_chosen, run_tuning
+from .run import Run
+from .update import Request, update
+
+_PART_PARAMETERS = ("part", "split")  # with which a built-in trial evaluates on "test" or on "validation" data
+_DEFAULT_TUNING = Tuning(replications=1)  # of trials that are tuned by default: each try is a whole training
+_SUGGESTED_REPLICATIONS = 4  # in the command that tunes all methods
+
+
+def run_trials(
+    study: NeuralExperiment, tuning: Tuning | None, out: str | Path | None, request: Request, command: str = ""
+) -> Run:
+    """Run a neural study, after a tuning if one is asked for or if its trials are tuned by default.
+
+    Args:
+        study: The study.
+        tuning: The data on which settings are chosen, or None.
+        out: Run folder or URI; None for a new folder.
+        request: How to play the study.
+        command: The user's command, for the advice on methods that are not tuned equally.
+
+    Returns:
+        The run of the chosen settings; or the tuning run, if that has failed or was interrupted.
+    """
+    exit_if_worker_importing()
+    if tuning is None and not any(map(is_tuned_by_default, study.trials)):
+        return update(study, out, request, **_note_stored_tuning(study, command))
+
+    groups, left_out = _group_playable_settings(study, request, only_default=tuning is None)
+    if tuning is None and all(len(settings) == 1 for settings in groups):
+        return update(study, out, request)
+
+    if request.settings.part:
+        raise BadParameter(
+            f"'{study.name}' tunes its methods first, which a part cannot do: leave out --part, or give each method "
+            'its setting, as in --agents "+lora(lr=0.001)"'
+        )
+
+    tuning = tuning or _DEFAULT_TUNING
+    experiment = _declare_tuning(study, groups, tuning)
+    tuning_run = run_tuning(experiment, out, request)
+    if tuning_run.failures or tuning_run.interrupted:
+        return tuning_run
+
+    log = open_log([RunFolder(tuning_run.place)])
+    choices = [_choose_setting(log, experiment, settings, tuning) for settings in groups]
+    if not any(deciding for _, deciding in choices):
+        raise BadParameter(
+            f"no metric of '{study.name}' ranks the settings: list one in larger_is_better or smaller_is_better of the "
+            "trial's class, and first in headline"
+        )
+
+    groups = [settings if deciding else settings[:1] for settings, (_, deciding) in zip(groups, choices, strict=True)]
+    chosen = _declare_chosen(study, [best for best, _ in choices], left_out)
+    entries = _note_unequal_tuning(groups, command)
+    entries["tuning"] = _describe_tuning(experiment, tuning, groups, choices)
+    return run_chosen(chosen, tuning_run, request, **entries)
+
+
+def _group_playable_settings(
+    study: NeuralExperiment, request: Request, *, only_default: bool
+) -> tuple[list[list[Setting]], list[Spec]]:
+    """Check the whole study before any training. Return the settings, and the trials that do not suit their model."""
+    with IsolatedCall.of(request.settings, request.progress()) as call_isolated:
+        planned_keys = {cell.key for cell in plan_experiment(study, call_isolated).cells}
+    playable = [spec for spec in study.trials if _compute_key(study, spec) in planned_keys]
+    left_out = [spec for spec in study.trials if spec not in playable]
+    return group_settings(playable, only_default=only_default), left_out
+
+
+def _compute_key(experiment: NeuralExperiment, spec: Spec) -> str:
+    return TrialCell(spec, experiment.seed, 1).key
+
+
+def _declare_tuning(study: NeuralExperiment, groups: Sequence[Sequence[Setting]], tuning: Tuning) -> NeuralExperiment:
+    """Return the experiment that compares the settings. Methods with a single setting are left out."""
+    candidates = [spec for settings in groups if len(settings) > 1 for setting in settings for spec in setting.trials]
+    if not candidates:
+        raise BadParameter(
+            f"nothing to tune: every method of '{study.name}' has one setting for each task. Give several with a "
+            'sweep, such as --sweep "*.lr=[0.001,0.01,0.1]" or --sweep "*.options.omega=[0.5,2,8]"'
+        )
+
+    for target, values in (tuning.instances or {}).items():
+        study.sweep(target, values)  # refuses a target that no trial has
+    return study.replace(
+        trials=[copy for spec in candidates for copy in _hold_out(study, spec, tuning)],
+        seed=study.seed ^ TUNING_SEED_BIT,
+        replications=tuning.replications or study.replications,
+        keep=0,
+        against=(),
+        about=(),
+        claim="",
+    )
+
+
+def _hold_out(study: NeuralExperiment, spec: Spec, tuning: Tuning) -> Sequence[Spec]:
+    """Return the trials that evaluate a setting on the tuning's data."""
+    parts = [name for name in _PART_PARAMETERS if spec.entries[0].built_in and spec.parameters.get(name) == "test"]
+    held_out = study.replace(trials=[spec.with_parameters(**dict.fromkeys(parts, "validation")) if parts else spec])
+
+    for target, values in (tuning.instances or {}).items():
+        name, _, parameter = target.partition(".")
+        if name == spec.name or (name == "*" and spec.takes(parameter)):
+            held_out = held_out.sweep(target, values)
+            if _compute_key(study, spec) in {_compute_key(study, copy) for copy in held_out.trials}:
+                raise BadParameter(
+                    f"{spec.label} is among the tuning instances and the reported ones: use other values"
+                )
+    return held_out.trials
+
+
+def _choose_setting(
+    log: NeuralLog, experiment: NeuralExperiment, settings: Sequence[Setting], tuning: Tuning
+) -> tuple[Setting, tuple[str, str] | None]:
+    """Return the setting with the best mean, and the deciding metric with its direction.
+
+    Ties go to the first setting, which is also kept if no metric ranks the settings.
+    """
+    if len(settings) == 1:
+        return settings[0], None
+
+    facts_by_key = {facts.key: facts for facts in log.trials}
+    trials = [
+        [
+            facts_by_key[_compute_key(experiment, copy)]
+            for spec in setting.trials
+            for copy in _hold_out(experiment, spec, tuning)
+        ]
+        for setting in settings
+    ]
+    own_keys = {facts.key for setting_trials in trials for facts in setting_trials}
+    name = _name_method(settings[0].declared[0])
+    deciding = find_primary_metric(log, [variant for variant in log.variants() if variant.first.key in own_keys])
+    if deciding is None:
+        return settings[0], None
+
+    metric, better = deciding
+    costs = {}
+    for number, setting_trials in enumerate(trials):
+        if all(metric in log.metrics(facts) for facts in setting_trials):
+            mean = fmean(float(log.values(facts, metric)[2].mean()) for facts in setting_trials)
+            costs[number] = -mean if better == "larger" else mean
+    finite = [number for number, cost in costs.items() if math.isfinite(cost)]
+    if not finite:
+        raise NotLogged(f"no setting of {name} has a finite mean of {metric}: sweep other values, such as lower rates")
+    return settings[min(finite, key=costs.__getitem__)], deciding
+
+
+def _declare_chosen(study: NeuralExperiment, best: Sequence[Setting], left_out: Sequence[Spec]) -> NeuralExperiment:
+    """Return the study with the chosen settings, and with the references that it had before its sweep."""
+    chosen = [[_restore_title(study, spec, setting.values) for spec in setting.trials] for setting in best]
+    marks = {}
+    for field, marked in study.list_marked_trials().items():
+        keys = {_compute_key(study, spec) for spec in marked}
+        marks[field] = [
+            spec
+            for setting, specs in zip(best, chosen, strict=True)
+            if any(_compute_key(study, declared) in keys for declared in setting.declared)
+            for spec in specs
+        ]
+        if len({identify_task(spec) for spec in marks[field]}) < sum(specs[0] in marks[field] for specs in chosen):
+            marks[field] = []  # a sweep that was not tuned has left several in one task
+    return study.replace(trials=[*(spec for specs in chosen for spec in specs), *left_out], **marks)
+
+
+def _restore_title(study: NeuralExperiment, spec: Spec, tuned_paths: Collection[str]) -> Spec:
+    """Remove from a title the tuned parameters, and those that all trials share."""
+    hidden = {*tuned_paths, *(path.partition(".")[0] for path in tuned_paths)}
+    hidden |= {path for path in spec.changed if path.partition(".")[0] not in spec.given}  # which the trial ignores
+    hidden |= {path for path, value in spec.changed.items() if all(s.changed.get(path) == value for s in study.trials)}
+    return show_changes(spec, {path: value for path, value in spec.changed.items() if path not in hidden})
+
+
+def _describe_tuning(
+    experiment: NeuralExperiment,
+    tuning: Tuning,
+    groups: Sequence[Sequence[Setting]],
+    choices: Sequence[tuple[Setting, tuple[str, str] | None]],
+) -> TuningEntry:
+    """Return the entry ``tuning`` of run.json."""
+    entries: list[ChoiceEntry] = []
+    for settings, (best, _) in zip(groups, choices, strict=True):
+        values, *others = (
+            {path.removeprefix(OPTIONS): value for path, value in setting.values.items()}
+            for setting in (best, *settings)
+        )
+        spec = _restore_title(experiment, best.trials[0], best.values)
+        label = f"{spec.title} with {format_parameters(values)}" if spec.title and values else spec.label
+        if len(settings) > 1 or not read_trial_properties(spec)["control"]:
+            edges = find_edge_parameters(values, others)
+            entries.append({"chosen": label, "settings": len(settings), "at_edge": edges, "values": values})
+
+    metrics = dict(deciding for _, deciding in choices if deciding)
+    on_validation = [
+        any(spec.changed.get(name) == "validation" for name in _PART_PARAMETERS) for spec in experiment.trials
+    ]
+    shares_items = any(
+        read_trial_properties(spec).get("items") and not is_held_out
+        for spec, is_held_out in zip(experiment.trials, on_validation, strict=True)
+    )
+    entry: TuningEntry = {
+        "metric": " or ".join(metrics),
+        "replications": experiment.replications,
+        "environments": len({identify_task(spec) for spec in experiment.trials}),
+        "other_instances": bool(tuning.instances),
+        "validation_data": all(on_validation),
+        "shares_items": shares_items and not tuning.instances,
+        "agents": entries,
+    }
+    if len(directions := set(metrics.values())) == 1:
+        entry["goal"] = "max" if directions == {"larger"} else "min"
+    return entry
+
+
+def _note_stored_tuning(study: NeuralExperiment, command: str) -> ExtraEntries:
+    """Return the warning for a study without a tuning, whose built-in methods may have stored, tuned settings."""
+    trials = [spec for spec in study.trials if find_method(spec)]
+    if not any(map(_has_untuned_options, trials)):
+        return {}
+    return _note_unequal_tuning(group_settings(trials, only_default=True), command)
+
+
+def _note_unequal_tuning(groups: Sequence[Sequence[Setting]], command: str) -> ExtraEntries:
+    """Return the entry ``unequal_tuning`` of run.json, if the tuning favours a method in any task."""
+    methods = [settings for settings in groups if not read_trial_properties(settings[0].trials[0])["control"]]
+    for task in group_by(methods, lambda settings: identify_task(settings[0].trials[0])).values():
+        most = max(task, key=len)
+        favoured = [settings for settings in task if len(settings) == len(most)]
+        others = [settings for settings in task if len(settings) < len(most) and not _has_stored_tuning(settings)]
+        reason = f"had {len(most)} tries, and {_join_methods(others)} fewer" if others else ""
+        if not others:
+            favoured = [settings for settings in task if _has_stored_tuning(settings)]
+            others = [settings for settings in task if _has_untuned_options(settings[0].trials[0])]
+            reason = f"had settings from an earlier tuning, but not {_join_methods(others)}" if others else ""
+
+        if favoured and others:
+            options = min((_suggest_tuning(settings, others[0]) for settings in favoured), key=len)
+            remedy = f"{command} {options}" if command else f"run the study again with {options}"
+            line = f"Not tuned equally: {_join_methods(favoured)} {reason}. To tune both: {remedy}"
+            return {"unequal_tuning": line}
+    return {}
+
+
+def _has_stored_tuning(settings: Sequence[Setting]) -> bool:
+    """Return whether a built-in method keeps options from an earlier tuning, which this tuning did not replace."""
+    spec = settings[0].trials[0]
+    method = find_method(spec)
+    return method is not None and method.built_in and not _has_new_options(spec) and spec.build().has_stored_tuning()
+
+
+def _has_untuned_options(spec: Spec) -> bool:
+    """Return whether a trial plays a user's method with options, of which no sweep has changed any."""
+    method = find_method(spec)
+    if method is None or method.built_in or isinstance(method, LibraryMethod):
+        return False
+    return bool(_list_options(spec)) and not _has_new_options(spec)
+
+
+def _has_new_options(spec: Spec) -> bool:
+    return any(path.startswith("options") for path in spec.changed)
+
+
+def _list_options(spec: Spec) -> list[str]:
+    """Return the paths of the options that a user can set, those that the trial has been given first."""
+    if (method := find_method(spec)) is None:
+        return []
+    names = dict.fromkeys([*(spec.parameters.get("options") or ()), *method.shared_options, *method.options])
+    return [OPTIONS + name for name in names if name not in spec.entries[0].target.filled_options]
+
+
+def _suggest_tuning(favoured: Sequence[Setting], other: Sequence[Setting]) -> str:
+    """Return the options of ``bandits run`` that give two methods equally many settings."""
+    tune = f"--tune {_SUGGESTED_REPLICATIONS}"
+    specs = [favoured[0].declared[0], other[0].declared[0]]
+    if len(favoured) == 1 and all(len(settings) > 1 for settings in group_settings(specs)):
+        return tune  # both methods have their own candidates
+
+    first_paths = [*favoured[0].values, *_list_options(specs[0])]
+    other_paths = [*other[0].values, *_list_options(specs[1])]
+    shared = [path for path in first_paths if path in other_paths or specs[1].takes(path)]
+    paths = shared[:1] or [*first_paths[:1], *(other_paths[:1] or ["PARAMETER"])]
+    return " ".join([*(f'--sweep "*.{path}=[A,B,C]"' for path in paths), tune])
+
+
+def _name_method(spec: Spec) -> str:
+    return str(spec.parameters.get("method") or show_changes(spec, {}).title or spec.name)
+
+
+def _join_methods(groups: Sequence[Sequence[Setting]]) -> str:
+    return join_first_names(list(dict.fromkeys(_name_method(settings[0].trials[0]) for settings in groups)), "and")
