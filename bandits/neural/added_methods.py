@@ -57,20 +57,17 @@ def _identify_without_options(spec: Spec) -> str:
 
 def list_playable_methods(specs: Sequence[Spec]) -> list[str]:
     """Return the names of the methods that can be added to these trials."""
-    trial_classes = dict.fromkeys(filter(None, map(_find_method_trial, specs)))
+    trial_classes = dict.fromkeys(spec.entries[0].target for spec in specs if _plays_methods(spec))
     return [name for trial_class in trial_classes for name in trial_class.list_methods()]
 
 
-def _find_method_trial(spec: Spec) -> type[MethodTrial] | None:
+def _plays_methods(spec: Spec) -> bool:
     trial_class = spec.entries[0].target
-    if isinstance(trial_class, type) and issubclass(trial_class, MethodTrial) and spec.takes("method"):
-        return trial_class
-    return None
+    return isinstance(trial_class, type) and issubclass(trial_class, MethodTrial) and spec.takes("method")
 
 
 def _find_method(spec: Spec, name: str) -> RegisteredMethod | None:
-    trial_class = _find_method_trial(spec)
-    return None if trial_class is None else trial_class.find_method(name)
+    return spec.entries[0].target.find_method(name) if _plays_methods(spec) else None
 
 
 def _choose_templates(specs: Sequence[Spec], reference: str | None) -> list[Spec]:

@@ -15,10 +15,10 @@ from collections.abc import Callable
 from hashlib import sha256
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
-from numpy.typing import NDArray
+from numpy.typing import ArrayLike, NDArray
 
 from ..analysis.results.trials.images import find_white_levels, standardise_images
 from ..analysis.statistics.intervals import mean_interval
@@ -75,8 +75,7 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
         paired = sorted(generated.keys() & real.keys())
         if len(paired) < MIN_IMAGES or generated[paired[0]].ndim != 3:
             continue
-        images = (to_rgb_bytes(np.stack([part[r] for r in paired])) for part in (generated, real))
-        interval = mean_interval(compare(*images))
+        interval = mean_interval(compare(*(to_rgb_bytes([part[r] for r in paired]) for part in (generated, real))))
         metric = "lpips" if judge == "lpips" else "kid"
         rows.append(
             (trial_record.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(paired))
@@ -200,7 +199,7 @@ def _find_weights(judge: str) -> Path:
     return path
 
 
-def to_rgb_bytes(images: NDArray[Any]) -> Images:
+def to_rgb_bytes(images: ArrayLike) -> Images:
     """Convert images (n, C, H, W) in [-1, 1] to 8-bit RGB, which the networks expect."""
-    levels = np.clip(np.rint((images + 1) * 127.5), 0, 255).astype(np.uint8)
+    levels = np.clip(np.rint((np.asarray(images) + 1) * 127.5), 0, 255).astype(np.uint8)
     return levels.repeat(3 // levels.shape[1], axis=1)

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural.errors import AdapterError
 from bandits.neural.experiment import Training
 from bandits.neural.images import save_image
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
@@ -21,7 +20,7 @@ from bandits.neural.methods.diffusion.noise_search import rewards
 from bandits.neural.pipelines.offloading import OFFLOADS
 from bandits.registry import entries, find, lookup
 
-from .photographs import FAMILIES, MAX_SIDE, picture, tile_images
+from .photographs import FAMILIES, MAX_SIDE, check_pipeline, picture, tile_images
 from .restoration_trials import has_fractional_stride
 
 if TYPE_CHECKING:
@@ -274,12 +273,7 @@ class NoisePipeline(NoiseSearch):
 
     def check(self) -> None:
         """Refuse a pipeline that cannot be used or does not fit the size or prompt, and a missing class."""
-        from bandits.neural.pipelines.pretrained import examine
-
-        pipeline = examine(self.model, self.weights, FAMILIES)
-        pipeline.side_of(self.size)
-        if pipeline.family == "pixels" and self.prompt:
-            raise AdapterError(f"'{self.model}' takes no prompt, got {self.prompt!r}")
+        check_pipeline(self.model, self.weights, FAMILIES, self.size, self.prompt)
         if self.reward == "classifier":
             rewards.locate_class(self.classifier, self.label)
 

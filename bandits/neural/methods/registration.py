@@ -101,12 +101,7 @@ class RegisteredMethod:
 
 @dataclass(frozen=True, kw_only=True)
 class LibraryMethod(RegisteredMethod):
-    """A method of another library. The function passes ``**options`` on, and the library says which options exist.
-
-    Attributes:
-        list_options: Returns the names of the options. It may import the library, and is called only if options are
-            given.
-    """
+    """A library's method. ``list_options`` names the options, and is called only if options are given."""
 
     list_options: Callable[[], Iterable[str]]
 
@@ -172,8 +167,7 @@ class MethodTrial(ABC):
         """Return the method of this name, or raise `BadParameter` with the methods that the trial can play."""
         if method := cls.find_method(name):
             return method
-        registered = (entry.name for entry in entries(cls.method_kind) if cls.accept_entry(entry))
-        raise describe_unknown("method", cls.method_kind, name, registered, cls.load_library_methods())
+        raise describe_unknown("method", cls.method_kind, name, cls.list_methods())
 
 
 def require_entry(kind: MethodKind, name: str) -> Entry:
@@ -183,16 +177,12 @@ def require_entry(kind: MethodKind, name: str) -> Entry:
     raise describe_unknown(kind, kind, name, (entry.name for entry in entries(kind)))
 
 
-def describe_unknown(
-    parameter: str, kind: MethodKind, name: object, known: Iterable[str], of_library: Collection[str] = ()
-) -> BadParameter:
-    """Return the error for a parameter whose value is not among the known names, nor those of a library."""
+def describe_unknown(parameter: str, kind: MethodKind, name: object, known: Iterable[str]) -> BadParameter:
+    """Return the error for a parameter whose value is not among the known names."""
     names = list(known)
-    choices = ", ".join(names) + (" or the library's" if of_library else "")
-    hint = did_you_mean(str(name), [*names, *of_library])
     return BadParameter(
-        f"{parameter} must be one of {choices}, got {name!r:.60}.{hint} A function of yours needs @register_{kind} and "
-        "--plugin"
+        f"{parameter} must be one of {', '.join(names)}, got {name!r:.60}.{did_you_mean(str(name), names)} A function "
+        f"of yours needs @register_{kind} and --plugin"
     )
 
 
@@ -216,12 +206,11 @@ def accepts_arguments(function: Callable[..., Any], count: int) -> bool:
     return True
 
 
-def register_method(kind: MethodKind, method: RegisteredMethod, target: object = None) -> None:
+def register_method(kind: MethodKind, method: RegisteredMethod, target: object = None, summary: str = "") -> None:
     """Add a method to the registry. The entry holds ``target`` if given, and otherwise the method."""
     if isinstance(method.function, LazyFunction):
         summary = method.function.summary
-    else:
-        summary = (inspect.getdoc(method.function) or "").partition("\n")[0]
+    summary = summary or (inspect.getdoc(method.function) or "").partition("\n")[0]
     add_entry(Entry(method.name, kind, target or method, "", summary, _find_registering_module()))
 
 

@@ -12,10 +12,9 @@ from bandits import load, trial
 from bandits.analysis.plots.trials.quality import draw_quality
 from bandits.cli.agent_names import choose_trials
 from bandits.errors import BadParameter
-from bandits.experiments.diffusion import sampling_trials
-from bandits.experiments.diffusion.sampling_study import EXPERIMENT
+from bandits.experiments.diffusion import sampling_study
 from bandits.neural.batch import Batch
-from bandits.neural.methods.diffusion.models.network import run_scheduler
+from bandits.neural.methods.diffusion.models.network import REFERENCES, run_scheduler
 from bandits.neural.methods.diffusion.samplers import register_sampler
 from bandits.registry import lookup
 
@@ -150,16 +149,14 @@ def test_faulty_sampler_fails_in_one_line(sampler, message):
         ("+heun(use_karras_sigmas=never)", "use_karras_sigmas must be"),
         ("+ddim(spacing=karras)", "spacing of ddim must be"),
         ("+ddim(prediction_type=v_prediction)", "takes no option"),
-        ("+ddim(rescale_betas_zero_snr=True)", "other noise levels than the model"),
-        ("+unipc(solver_order=two)", "unipc cannot run"),
-        ("+PNDMScheduler", "PNDMScheduler cannot run with 5 evaluations"),
+        ("+ddim(rescale_betas_zero_snr=True)", "takes no option"),
         ("+DEISMultistepSheduler", "Did you mean 'DEISMultistepScheduler'"),
         ("+FlowMatchEulerDiscreteScheduler", "no method or trial"),
     ],
 )
 def test_wrong_scheduler_or_option_is_refused_before_the_run(addition, message):
     with pytest.raises(BadParameter, match=message):
-        choose_trials(EXPERIMENT, [addition]).plan()
+        choose_trials(sampling_study.EXPERIMENT, [addition]).plan()
 
 
 def test_wrong_signature_is_refused():
@@ -182,14 +179,14 @@ def test_cached_references_change_no_result():
     cached = [measure("unipc", **task) for task in tasks]
 
     for task, expected in zip(tasks, cached, strict=True):
-        sampling_trials._get_reference_cache().clear()
+        REFERENCES.clear()
         assert measure("unipc", **task) == expected
 
 
 @pytest.fixture
 def colour_judge(monkeypatch):
     """KID on the mean colours of images."""
-    monkeypatch.setattr(sampling_trials, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
+    monkeypatch.setattr(sampling_study, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
 
 
 def test_pipeline_gets_kid_and_pictures(tmp_path, colour_judge):

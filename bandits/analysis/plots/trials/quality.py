@@ -26,8 +26,7 @@ if TYPE_CHECKING:
 
 _GREY = "#7F7F7F"
 _MAX_CURVES = 12  # with more variants than this, a curve shows the best variants of a method
-_MAX_TICKS = 7
-_LABEL_HEIGHT = 0.06  # height of a control's label, as a fraction of the panel
+_MAX_LABELS = 14  # labels that fit along an axis
 _ROUNDING = 1e-9  # values below this fraction of the largest value count as zero
 _CHARACTERS_PER_INCH = 13  # characters per inch in the legend
 _HANDLE_WIDTH = 7  # width of a legend handle, in characters
@@ -80,8 +79,8 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
             "there is no quality to draw: no metric is listed in larger_is_better or smaller_is_better of a trial"
         )
 
-    all_points = [point for panel in panels for point in panel.points]
-    methods = list(dict.fromkeys(point.method for point in sorted(all_points, key=lambda p: p.variant.first.control)))
+    controls_last = sorted((p for panel in panels for p in panel.points), key=lambda p: p.variant.first.control)
+    methods = list(dict.fromkeys(point.method for point in controls_last))
     if len(panels) <= 4:
         columns = min(len(panels), 2)
         panel_width, panel_height, title_width = 4.6, 3.1, 60
@@ -199,8 +198,7 @@ def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> 
             _draw_method(axis, x, method_points, style, joined=costs_differ)
 
     has_budgets = costs_differ and bool(_find_budget_parameter(points[0].variant))
-    levels = [point.mean for point in line_points if has_budgets and point.mean > negligible]
-    _scale_y_axis(axis, [point.mean for point in marked_points], levels)
+    _scale_y_axis(axis, [p.mean for p in points if p in marked_points or (has_budgets and p.mean > negligible)])
     _draw_levels(axis, line_points, has_budgets=has_budgets)
     clip_to_unit_interval(axis, (point.mean for point in points))
     if line_points and not costs_differ:
@@ -210,33 +208,25 @@ def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> 
     if costs_differ:
         axis.set_xscale("log")
         _set_round_ticks(axis.xaxis, costs if has_budgets else ())
-    if axis.get_yscale() == "log":
-        _set_round_ticks(axis.yaxis)
     axis.grid(axis="y", linewidth=0.3)
     axis.tick_params(labelsize=7)
     return costs
 
 
 def _set_round_ticks(axis: Axis, budgets: Sequence[float] = ()) -> None:
-    """Label a logarithmic axis in plain digits: at the budgets if they have room, and otherwise at round numbers."""
-    from matplotlib.ticker import LogLocator, MaxNLocator
+    """Label a logarithmic axis as in 0.05 or 20k: at the budgets if they have room, and otherwise at round numbers."""
+    from matplotlib.ticker import EngFormatter, LogLocator, MaxNLocator
 
     low, high = axis.get_view_interval()
     ticks = list(budgets)
-    if not ticks or np.diff(np.log(ticks)).min() < np.log(high / low) / (2 * _MAX_TICKS):
-        for locator in (LogLocator(numticks=_MAX_TICKS), LogLocator(subs=(1, 2, 5)), MaxNLocator(4)):
+    if not ticks or np.diff(np.log(ticks)).min() < np.log(high / low) / _MAX_LABELS:
+        linear = MaxNLocator(5, steps=[1, 2, 5])
+        for least, locator in (3, LogLocator(numticks=7)), (2, LogLocator(subs=(1, 2, 5))), (0, linear):
             ticks = [tick for tick in locator.tick_values(low, high) if low <= tick <= high]
-            if len(ticks) > 2:
+            if len(ticks) >= least:
                 break
     axis.set_ticks([], minor=True)
-    axis.set_ticks(ticks, [_format_tick(tick) for tick in ticks])
-
-
-def _format_tick(value: float) -> str:
-    """Format a number as in 0.05, 1,500, 20k or 3M."""
-    if value >= 1e4:
-        return f"{value / 1e6:,g}M" if value >= 1e6 else f"{value / 1e3:g}k"
-    return f"{value:,g}"
+    axis.set_ticks(ticks, [f"{tick:,g}" if tick < 1e4 else EngFormatter(sep="")(tick) for tick in ticks])
 
 
 def _draw_method(
@@ -254,17 +244,14 @@ def _draw_method(
     axis.plot(*zip(*(line or [(x[0], points[0].mean)]), strict=True), linewidth=1, label=label, **style)
 
 
-def _scale_y_axis(axis: Axes, values: Sequence[float], levels: Sequence[float]) -> None:
-    """Fix the y limits. The scale is logarithmic if the values and the levels to show differ by orders of magnitude."""
-    values = [*values, *levels]
+def _scale_y_axis(axis: Axes, values: Sequence[float]) -> None:
+    """Fix the y limits, and use a logarithmic scale if the values differ by orders of magnitude."""
     if min(values) > 0 and max(values) > _LOG_SCALE_RATIO * min(values):
-        axis.set_yscale("log")
-    low, high = axis.get_ylim()
-    if axis.get_yscale() == "log":  # an interval that reaches 0 must not stretch the axis
-        low, high = min(values) / 1.5, max(values) * 1.5
-    if axis.get_yscale() == "linear":
-        low, high = low - 0.15 * (high - low), high + 0.15 * (high - low)
-    axis.set_ylim(low, high)
+        axis.set(yscale="log", ylim=(min(values) / 1.5, max(values) * 1.5))  # an interval may reach 0
+        _set_round_ticks(axis.yaxis)
+    else:
+        low, high = axis.get_ylim()
+        axis.set_ylim(low - 0.15 * (high - low), high + 0.15 * (high - low))
 
 
 def _draw_levels(axis: Axes, points: Sequence[Point], *, has_budgets: bool) -> None:
@@ -291,7 +278,7 @@ def _draw_levels(axis: Axes, points: Sequence[Point], *, has_budgets: bool) -> N
     for point in sorted(inside, key=lambda point: point.mean, reverse=not is_below):
         axis.axhline(point.mean, color=_GREY, linewidth=1, linestyle=":")
         height = to_fraction.transform((1, point.mean))[1] - 0.01 * is_below
-        label_height = next((other for other in labels if abs(other - height) < _LABEL_HEIGHT), height)
+        label_height = next((other for other in labels if abs(other - height) < 1 / _MAX_LABELS), height)
         labels.setdefault(label_height, []).append(point.method)
     for height, names in labels.items():
         text = ", ".join(dict.fromkeys(names))

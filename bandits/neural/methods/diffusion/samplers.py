@@ -3,21 +3,17 @@
 from __future__ import annotations
 
 import inspect
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar, Literal, TypeVar, get_args, get_origin
 
-from bandits.errors import BadParameter
+from bandits import checks
+from bandits.errors import BadParameter, did_you_mean
+from bandits.neural.devices import need_packages
 
-from ..registration import (
-    LazyFunction,
-    LibraryMethod,
-    RegisteredMethod,
-    accepts_arguments,
-    name_function,
-    register_method,
-)
+from ..registration import LibraryMethod, RegisteredMethod, accepts_arguments, name_function, register_method
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -31,22 +27,17 @@ _SCHEDULERS = {  # short names; other schedulers go by the name of their class
     "dpm_solver": "DPMSolverMultistepScheduler",
     "unipc": "UniPCMultistepScheduler",
 }
-_STEP_ARGUMENTS = ("self", "model_output", "timestep", "sample")
-# Arguments of schedulers that the model or the engine decides.
-_FILLED = (*_STEP_ARGUMENTS, "generator", "variance_noise", "return_dict", "prediction_type", "use_flow_sigmas")
-_FILLED_SCHEDULE = ("num_train_timesteps", "trained_betas", "beta_start", "beta_end", "beta_schedule")
+# Arguments of schedulers that the engine fills, and arguments that the model decides.
+_FILLED = ("self", "model_output", "timestep", "sample", "generator", "variance_noise", "return_dict")
+_OF_MODEL = re.compile(r"num_train_timesteps|prediction_type|beta_.*|.*betas.*|.*flow.*")
 
 
 @dataclass(frozen=True, kw_only=True)
 class Sampler(RegisteredMethod):
-    """A sampler of a diffusion model. Its option ``spacing`` places the noise levels."""
+    """A sampler of a diffusion model. Its option ``spacing`` places the noise levels, by one of ``spacings``."""
 
     shared_options: ClassVar = ("spacing",)
-
-    @property
-    def spacings(self) -> tuple[str, ...]:
-        """The values of the option ``spacing``."""
-        return SPACINGS
+    spacings: tuple[str, ...] = SPACINGS
 
     def list_candidates(self, parameters: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
         """List the spacings, unless the trial's options place the noise levels already."""
@@ -60,22 +51,14 @@ class Sampler(RegisteredMethod):
 class Scheduler(LibraryMethod, Sampler):
     """A scheduler of diffusers, with the options of its constructor and of its step."""
 
-    @property
-    def spacings(self) -> tuple[str, ...]:
-        """Three values, as for every sampler: "leading" replaces "karras" where the scheduler lacks those levels."""
-        return SPACINGS if "use_karras_sigmas" in self.options else (*SPACINGS[:2], "leading")
+    class_name: str
 
 
 def register_sampler(function: F) -> F:
     """Register a sampler or guidance rule under the function's name, for ``bandits run sampling --agents +NAME``.
 
-    Args:
-        function: Takes ``(network, z, noise, *, calls)``, and returns samples in the shape of the standard normal
-            ``z``. It may call the `Network` ``calls`` times on all samples, and draws random numbers from ``noise``.
-            Other keyword-only parameters are options.
-
-    Returns:
-        The function, unchanged.
+    The function takes ``(network, z, noise, *, calls)``, and returns samples in the shape of the standard normal ``z``.
+    It may call the `Network` ``calls`` times on all samples. Other keyword-only parameters are options.
     """
     sampler = Sampler(name=name_function("sampler", function), function=function)
     if sampler.name in _CONTROLS:
@@ -87,44 +70,56 @@ def register_sampler(function: F) -> F:
 
 
 def find_scheduler_class(name: str) -> Any:
-    """Return the class of diffusers if it is a scheduler that samples a model of noise, and otherwise None."""
+    """Return the class of diffusers if it is a scheduler that samples any model of noise, and otherwise None."""
     import diffusers
 
-    cls = getattr(diffusers, name, None) if name.endswith("Scheduler") and "Inverse" not in name else None
-    if cls is None or not {"trained_betas", "prediction_type"} <= inspect.signature(cls.__init__).parameters.keys():
-        return None
-    return cls if tuple(inspect.signature(cls.step).parameters)[:4] == _STEP_ARGUMENTS else None
+    is_suitable = name.endswith("Scheduler") and "Inverse" not in name and "CogVideo" not in name
+    cls = getattr(diffusers, name, None) if is_suitable else None
+    return cls if cls and {"trained_betas", "prediction_type"} <= {*inspect.signature(cls).parameters} else None
+
+
+def check_scheduler_options(name: str, options: Mapping[str, Any]) -> None:
+    """Refuse a scheduler's unknown options, and unknown words as their values. diffusers ignores some of both."""
+    known = _read_scheduler_options(name)
+    for key, value in options.items():
+        if key not in known:
+            raise BadParameter(f"{name} takes no option '{key}'.{did_you_mean(key, known)}")
+        if isinstance(known[key].default, bool):
+            checks.yes_or_no(key, value)
+        elif get_origin(known[key].annotation) is Literal:
+            checks.choice(key, value, get_args(known[key].annotation))
 
 
 @cache
-def read_scheduler_options(name: str) -> dict[str, inspect.Parameter]:
-    """Return the parameters of a scheduler's constructor and step that a user may set."""
-    cls = find_scheduler_class(name)
-    if cls is None:
+def _read_scheduler_options(name: str) -> dict[str, inspect.Parameter]:
+    if (cls := find_scheduler_class(name)) is None:
         raise BadParameter(f"expected a scheduler of diffusers for a model of noise, such as DDIMScheduler, got {name}")
-    parameters = {**inspect.signature(cls.step).parameters, **inspect.signature(cls.__init__).parameters}
-    return {key: parameter for key, parameter in parameters.items() if key not in (*_FILLED, *_FILLED_SCHEDULE)}
+    parameters = {**inspect.signature(cls.step).parameters, **inspect.signature(cls).parameters}
+    return {key: value for key, value in parameters.items() if key not in _FILLED and not _OF_MODEL.fullmatch(key)}
 
 
 @cache
 def load_schedulers() -> dict[str, Scheduler]:
     """Return the schedulers of diffusers by the names of their classes."""
+    need_packages("a scheduler", "torch", "diffusers")
     import diffusers
 
-    return {name: _wrap_scheduler(name, name) for name in dir(diffusers) if find_scheduler_class(name)}
+    names = filter(find_scheduler_class, dir(diffusers))
+    return {name: _wrap_scheduler(name, name, "use_karras_sigmas" in _read_scheduler_options(name)) for name in names}
 
 
-def _wrap_scheduler(name: str, class_name: str) -> Scheduler:
+def _wrap_scheduler(name: str, class_name: str, has_karras: bool) -> Scheduler:
     def sample(network: Any, z: Any, noise: Any, *, calls: int, **options: Any) -> Any:
         from .models.network import run_scheduler
 
         return run_scheduler(class_name, network, z, calls=calls, **options)
 
-    sample.__doc__ = f"{class_name} of diffusers."
-    return Scheduler(name=name, function=sample, list_options=partial(read_scheduler_options, class_name))
+    spacings = SPACINGS if has_karras else ("trailing", "linspace", "leading")  # three tries for every sampler
+    options = partial(_read_scheduler_options, class_name)
+    return Scheduler(name=name, function=sample, spacings=spacings, list_options=options, class_name=class_name)
 
 
 for _name, _class_name in _SCHEDULERS.items():
-    register_method("sampler", _wrap_scheduler(_name, _class_name))
+    register_method("sampler", _wrap_scheduler(_name, _class_name, _name not in ("ddim", "ddpm")), summary=_class_name)
 for _name, _summary in _CONTROLS.items():  # the trial supplies the samples of a control
-    register_method("sampler", Sampler(name=_name, function=LazyFunction("", (), _summary), control=True))
+    register_method("sampler", Sampler(name=_name, function=lambda: None, control=True), summary=_summary)

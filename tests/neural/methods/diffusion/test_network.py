@@ -8,8 +8,8 @@ import torch
 from tiny_pipelines import SCALED_LINEAR, diffusers, tiny, tiny_pixels
 
 from bandits.errors import BadParameter
+from bandits.neural.methods.diffusion.inverse.cosine_mixture import ClassMixture
 from bandits.neural.methods.diffusion.models.analytic import GaussianEps
-from bandits.neural.methods.diffusion.models.class_mixture import ClassMixture
 from bandits.neural.methods.diffusion.models.network import Network, run_scheduler, solve_finely
 from bandits.neural.methods.diffusion.samplers import SPACINGS, load_schedulers
 from bandits.neural.noise import Noise
@@ -21,8 +21,10 @@ MIXTURE = ClassMixture()
 Z = Noise(0, [0], dtype=torch.float64).normal(64, 8)[0]
 
 
-def build_network(scale=0.0, **settings):
-    return Network(MIXTURE, MIXTURE.schedule, scale, True, False, **settings)
+def build_network(scale=0.0, spacing="trailing"):
+    network = Network(MIXTURE, MIXTURE.schedule, scale, True, False)
+    network.spacing = spacing
+    return network
 
 
 def test_fine_solution_equals_the_closed_form_for_a_gaussian():
@@ -88,14 +90,14 @@ def test_guided_latents_equal_those_of_stable_diffusion(name, calls, prediction)
     expected = pipeline(**prompts, latents=z, num_inference_steps=4, output_type="latent").images
 
     adapter = StableDiffusion(pipeline)
-    network = Network(adapter, adapter.schedule, 2.5, cond, uncond, spacing="karras")
+    network = Network(adapter, adapter.schedule, 2.5, cond, uncond)
 
-    assert torch.allclose(run_scheduler(name, network, z, calls=calls), expected, atol=2e-3)
+    assert torch.allclose(run_scheduler(name, network, z, calls=calls, **options), expected, atol=2e-3)
     assert network.evaluated == 2 * calls
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", sorted(load_schedulers().keys() - {"CogVideoXDDIMScheduler", "LCMScheduler"}))
+@pytest.mark.parametrize("name", sorted(load_schedulers().keys() - {"LCMScheduler"}))
 def test_every_scheduler_samples_a_gaussian_within_its_budget(name):
     model = GaussianEps(torch.tensor([0.7]), torch.tensor([[0.25]]), linear())
     network = Network(model, linear())
@@ -136,7 +138,7 @@ def differentiate(function, x, times):
         (1.0, lambda network: network(Z, 2.0), 1),
         (3.0, lambda network: network(Z, 2.0), 2),
         (3.0, lambda network: network.pair(Z[:16], 2.0), 0.5),
-        (0.0, lambda network: network.model.eps(Z, torch.tensor([5])), 1),
+        (0.0, lambda network: network.eps(Z, torch.tensor([5])), 1),
         (0.0, lambda network: differentiate(lambda x: network(x, 2.0), Z, 0), 1),
         (3.0, lambda network: differentiate(lambda x: network(x, 2.0), Z, 1), 4),
         (0.0, lambda network: differentiate(lambda x: network(x, 2.0), Z, 2), 3),
@@ -164,7 +166,7 @@ def test_guided_law_is_the_class_at_scale_one_and_the_mixture_at_zero():
 
 
 def test_ddim_warns_where_it_misses_its_levels():
-    with pytest.warns(UserWarning, match="steps by 16 indices, but its time steps lie 16.6"):
+    with pytest.warns(UserWarning, match="misses its next noise levels, with strides of 16"):
         run_scheduler("DDIMScheduler", build_network(), Z, calls=60)
 
 
