@@ -40,6 +40,7 @@ CROSSINGS = {
     "environments.multi_agent.multi_agent": {"adversarial"},
     "environments.side_observations._layer_names": {"adversarial"},
     "neural.added_methods": {"neural.methods"},
+    "neural.trials.tuning_settings": {"neural.methods"},
     "simulation.job": {"simulation.compiler"},
 }
 
