@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import pkgutil
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -110,8 +111,7 @@ def load_schedulers() -> dict[str, Scheduler]:
 
 def _wrap_scheduler(name: str, class_name: str, has_karras: bool) -> Scheduler:
     def sample(network: Any, z: Any, noise: Any, *, calls: int, **options: Any) -> Any:
-        from .models.network import run_scheduler
-
+        run_scheduler = pkgutil.resolve_name(f"{__package__}.models.network:run_scheduler")  # imports torch
         return run_scheduler(class_name, network, z, calls=calls, **options)
 
     spacings = SPACINGS if has_karras else ("trailing", "linspace", "leading")  # three tries for every sampler
