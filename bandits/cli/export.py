@@ -7,6 +7,7 @@ import gzip
 import json
 import lzma
 import math
+import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -45,7 +46,7 @@ if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
 
 
-DATA_FORMATS = ("csv", "tsv", "json", "jsonl", "parquet")  # for programs: exact labels, and the cells' coordinates
+DATA_FORMATS = ("csv", "tsv", "dat", "json", "jsonl", "parquet")  # for programs: exact labels, and coordinates
 FORMATS = (*DATA_FORMATS, "latex", "markdown")
 ENDINGS = {f".{name}": name for name in FORMATS} | {
     ".ndjson": "jsonl",
@@ -58,7 +59,7 @@ _COMPRESSORS: dict[str, Callable[[bytes], bytes]] = {
     ".bz2": bz2.compress,
     ".xz": lzma.compress,
 }
-# Endings that promise another format. An ending that promises none, such as .txt or .dat, gets CSV.
+# Endings that promise another format. An ending that promises none, such as .txt, gets CSV.
 _UNSUPPORTED_ENDINGS = (
     ".7z", ".arrow", ".db", ".docx", ".dta", ".duckdb", ".feather", ".h5", ".hdf", ".hdf5", ".htm", ".html", ".jpg",
     ".mat", ".npy", ".npz", ".orc", ".pdf", ".pickle", ".pkl", ".png", ".rds", ".rst", ".sqlite", ".svg", ".tar",
@@ -165,6 +166,8 @@ def _encode_data(table: pd.DataFrame, format_: str, missing: str) -> str | bytes
         return bytes(_unify_column_types(table).to_parquet(index=False))
     if format_ in ("csv", "tsv"):
         return as_csv(table, "," if format_ == "csv" else "\t", missing)
+    if format_ == "dat":
+        return _format_dat(table)
 
     # DataFrame.to_json would round to 15 decimals, which a small p-value does not survive.
     records = [{name: for_json(_to_list(value)) for name, value in row.items()} for row in table.to_dict("records")]
@@ -256,6 +259,16 @@ def as_csv(table: pd.DataFrame, separator: str = ",", missing: str = "") -> str:
     table = table.assign(**{name: text[name].map(csv_cell) for name in text}).rename(columns=csv_cell)
     # A text stream adds the platform's line ends itself.
     return str(table.to_csv(index=False, sep=separator, na_rep=missing, lineterminator="\n"))
+
+
+def _format_dat(table: pd.DataFrame) -> str:
+    """Format a table for pgfplots: spaces between columns, ``nan`` for a null, and ``_`` for TeX's special letters."""
+
+    def make_word(value: object) -> str:
+        return re.sub(r'[\s\x00-\x1f\\{}%#$&~^"]+', "_", str(value).replace(", ", ",")) or "nan"
+
+    words = _encode_arrays(table).astype(object).map(make_word, na_action="ignore").fillna("nan")
+    return "".join(" ".join(row) + "\n" for row in (map(make_word, table.columns), *words.to_numpy()))
 
 
 def _encode_arrays(table: pd.DataFrame) -> pd.DataFrame:

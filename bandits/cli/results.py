@@ -240,7 +240,7 @@ def export(
     selection: Selection,
     format_: Annotated[
         str | None,
-        Option("--format", help="csv, tsv, json, jsonl, parquet, latex or markdown; default: as --out ends, else csv."),
+        Option("--format", help="csv, tsv, dat, json, jsonl, parquet, latex or markdown; default: by --out, or csv."),
     ] = None,
     table: Annotated[
         str | None,
@@ -303,7 +303,7 @@ def export(
 
 
 def plot(
-    run: RunPath,
+    run: RunPaths,
     selection: Selection,
     kind: Annotated[
         list[str],
@@ -359,6 +359,8 @@ def plot(
 ) -> None:
     """Draw figures of regret, its distribution, differences and more.
 
+    Several runs are read as one; their figures go to together/figures in the first.
+
     Example: bandits plot results/quickstart-20260101T000000Z --kind regret --kind difference --out figures/
     """
     from ..analysis.plots.files import save_kinds, save_overview
@@ -379,8 +381,8 @@ def plot(
         option_values = (*plot_options.values(), width)
         if any(value not in (None, "auto") for value in option_values):
             raise BadParameter(f"--kind {kind[0]} takes no option but --out, --agents, --label and --style")
-        log = selection.apply(selection.load([run]), labels=label)
-        say(save_overview(log, run, out, name=kind[0], style=style))
+        log = selection.apply(selection.load(run), labels=label)
+        say(save_overview(log, log.folders[0].place, out, name=kind[0], style=style))
         _note_damaged_files(log)
         return
 
@@ -393,7 +395,7 @@ def plot(
         "labels": parse_labels(label, log, selection.over or "auto") or None,
     }
 
-    figures, left_out = save_kinds(log, run, kind, out, style=style, width=width, **plot_options)
+    figures, left_out = save_kinds(log, log.folders[0].place, kind, out, style=style, width=width, **plot_options)
     _note_damaged_files(log)
     _print_run_notes(log, remark)
     for figure in figures:

@@ -119,4 +119,5 @@ def play_here(experiment: Experiment) -> Log:
                 show((n_finished + share) / len(cells), label)
 
             tables[job.key] = job.rows(0, job.replications, on_progress)
-    return Log.in_memory(pa.Table.from_pylist(*experiment.describe(cells)), tables, goal=experiment.goal)
+    described = pa.Table.from_pylist(*experiment.describe(cells))
+    return Log.in_memory(described, tables, goal=experiment.goal, tied=experiment.tied)

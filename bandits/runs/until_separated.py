@@ -23,6 +23,7 @@ from ..analysis.results.log import load_regret
 from ..analysis.results.pairs import pair_differences
 from ..analysis.statistics.intervals import check_level
 from ..analysis.statistics.sequential import LEAST_REPLICATIONS, Verdict, judge, looks_up_to
+from ..behaviour import Behaviour
 from ..errors import BadParameter, RunFolderError
 from ..io.store.run_entries import StoppingEntry
 from ..numerics.streams import Streams
@@ -220,6 +221,8 @@ def _check_comparable(experiment: Experiment) -> None:
 def _set_column(rule: StoppingRule, experiment: Experiment, place: str | Path) -> StoppingRule:
     """Return the rule with the run's deciding metric, which depends on no result."""
     cells = load_regret(place).cells
+    if not Behaviour(experiment.release).sequential_tests_use_leading_metric:
+        cells = [replace(cell, metric=None) for cell in cells]
     all_stop = all(spec.gives_answers for spec in experiment.agents)
     return replace(rule, column=choose_criterion(cells, all_stop=all_stop).metric)
 

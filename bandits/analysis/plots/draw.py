@@ -168,6 +168,8 @@ def draw(
     if over == "auto" and (kind in SINGLE_INSTANCE_KINDS or is_instance_axis(opened.cells, against)):
         over = "none"
     opened = opened._view(over, environments, labels)
+    if kind in ("difference", "distribution"):  # these rank the agents
+        opened = opened._split_swept_horizons()
     if not bound:
         opened = opened._without_bounds()
     elif bound != "all":

@@ -252,11 +252,11 @@ def _resolve_figure_path(
     name = f"{kind}{sweep_suffix}.png"
 
     if out is None:
-        if log.folder is None or not log.folder.is_local:
-            raise UsageError(f"{run} is not a single local run folder: give the path of the figure with --out")
-        is_uri = "://" in log.folder.place
-        root = log.folder.path if is_uri else Path(log.folder.place)
-        return root / "figures" / name
+        folder, *others = log.folders
+        if not folder.is_local:
+            raise UsageError(f"{run} is not a local run folder: give the path of the figure with --out")
+        root = folder.path if "://" in folder.place else Path(folder.place)
+        return root / ("together/figures" if others else "figures") / name
 
     file = Path(out)
     if not file.suffix:

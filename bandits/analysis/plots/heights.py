@@ -25,6 +25,8 @@ def limit_height(
     lowest: float = 0.0,
     wide: float = 1.0,
     upper: Mapping[str, float] | None = None,
+    *,
+    highs: Mapping[str, FloatArray] | None = None,
 ) -> None:
     """Limit the y axis by `choose_axis_top`, and annotate the curves that are cut off or coincide.
 
@@ -38,10 +40,15 @@ def limit_height(
         lowest: Lower limit of the axis.
         wide: Share of the panel's width that notes may take.
         upper: Final value of each upper bound, by name. A bound stays in view unless it would double the height.
+        highs: Upper ends of the band or error bars of each curve, by name. They stay in view if the curve does.
     """
     if not get_style().cuts:
-        least = max(least, 1.08 * max(float(np.nanmax(curve)) for curve in curves.values()), _find_top_of_bands(panel))
+        least = max(least, 1.08 * max(float(np.nanmax(curve)) for curve in curves.values()))
     top = choose_axis_top(curves, theory, least)[0]
+    for name, high in (highs or {}).items():
+        if name in curves and curves[name][-1] <= top:
+            least = max(least, 1.02 * float(high.max(initial=0.0, where=np.isfinite(high))))
+
     upper = upper or {}
     ends = list(upper.values())
     if theory and not get_style().cuts:
@@ -62,10 +69,12 @@ def limit_height(
         panel.set_label("; ".join(notes))  # for the caption
 
 
-def _find_top_of_bands(panel: Axes) -> float:
-    """Return the highest point of the bands and error bars of a panel, with some room; 0 without any."""
-    heights = [np.asarray(path.vertices)[:, 1] for band in panel.collections for path in band.get_paths()]
-    return 1.02 * float(np.nanmax(np.concatenate([[0.0], *heights])))
+def set_log_height(panel: Axes) -> None:
+    """Make the y axis logarithmic. A band that reaches below zero ends at the frame, and a line has a gap there."""
+    panel.set_yscale("log", nonpositive="clip")
+    for line in panel.lines:
+        heights = np.asarray(line.get_ydata(), dtype=np.float64)
+        line.set_ydata(np.where(heights > 0, heights, np.nan))
 
 
 def choose_axis_top(

@@ -77,6 +77,7 @@ class CellInfo:
         arm_names: The name of each arm; empty if the arms have only numbers.
         n_features: Number of features d; None without contexts, or if the run does not say.
         goals: "min" or "max" for each metric whose direction the experiment states.
+        tied: The names of the parameters in each joint sweep of the run, such as ``{"gap", "sd"}``.
         assumptions: Notes on the agent's assumptions that the instance breaks, by the name of the assumption.
     """
 
@@ -122,6 +123,7 @@ class CellInfo:
     n_features: int | None = field(default=None, kw_only=True)
     goals: Mapping[str, str] = field(default_factory=dict, kw_only=True)
     assumptions: Mapping[str, str] = field(default_factory=dict, kw_only=True)
+    tied: Sequence[set[str]] = field(default=(), kw_only=True)
 
     @property
     def key(self) -> str:
@@ -348,6 +350,12 @@ def _read_n_features(row: Mapping[str, Any]) -> int | None:
             case "features", [[*vector], *_]:
                 return len(vector)
     return None
+
+
+def mark_joint_sweeps(cells: Sequence[CellInfo], tied: Sequence[Sequence[Mapping[str, Any]]]) -> list[CellInfo]:
+    """Tell the cells of a run which parameters change together, from the experiment's ``tied``."""
+    names = [{target.rpartition(".")[2] for row in rows for target in row} for rows in tied]
+    return [replace(cell, tied=names) for cell in cells]
 
 
 def _add_version_parameters(cells: list[CellInfo], kind: str) -> list[CellInfo]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -95,6 +95,12 @@ def is_number(value: object) -> bool:
 def make_value_key(value: Any) -> float | str:
     """Return a hashable key for a coordinate's value. 1 and 1.0 have the same key, and True has another."""
     return value if is_number(value) else json.dumps(value)
+
+
+def sort_values(values: Iterable[Any]) -> list[Any]:
+    """Return the distinct values: numbers in increasing order, and then the others in order of declaration."""
+    distinct = {make_value_key(value): value for value in values}.values()
+    return [*sorted(filter(is_number, distinct)), *(value for value in distinct if not is_number(value))]
 
 
 def tabulate_coordinates(cells: Sequence[CellInfo]) -> pd.DataFrame:

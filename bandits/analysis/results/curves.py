@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import chain, count
 from typing import TYPE_CHECKING, get_args
 
 import numpy as np
@@ -37,7 +38,8 @@ def curves(
 
     Returns:
         Columns such as t, ucb1, ucb1_low and ucb1_high. Names have only letters, digits, dots, hyphens and underscores,
-        and begin with the environment if there are several. NaN stands where a curve has no point.
+        and begin with the environment if there are several. A plus sign is spelt ``plus``, and a star ``star``.
+        NaN stands where a curve has no point.
     """
     import pandas as pd
 
@@ -82,17 +84,27 @@ def _read_band(log: Records, cell: CellInfo, column: str, kind: BandKind) -> Flo
 
 
 def _name_columns(keys: Sequence[tuple[str, str]], x_name: str) -> list[str]:
-    """Return distinct names for the curves of (environment, agent), without the characters that TeX would interpret."""
+    """Return distinct names for the curves of (environment, agent). No curve gets a name that is another's label."""
     environments = list(dict.fromkeys(environment for environment, _ in keys))
     short_labels = dict(zip(environments, shorten_labels(environments)[0], strict=True))
-    names = [x_name]
-    for environment, agent in keys:
-        label = agent if len(environments) == 1 else f"{short_labels[environment]} {agent}"
-        stem = re.sub(r"[^\w.-]+", "_", label.replace("...", "")).strip("_-") or "curve"
-        name = stem
-        number = 1
-        while any(name + suffix in names for suffix in _SUFFIXES):
-            number += 1
-            name = f"{stem}_{number}"
-        names += [name + suffix for suffix in _SUFFIXES]
-    return names[1:]
+    labels = {key: key[1] if len(environments) == 1 else f"{short_labels[key[0]]} {key[1]}" for key in keys}
+    stems = {key: _spell_name(label) for key, label in labels.items()}
+
+    names = {}
+    taken = {x_name}
+    # Labels that need no change choose first, and "ucb_low" chooses before "ucb", whose band would have that name.
+    for key in sorted(keys, key=lambda key: (_spell_name(key[1]) != key[1], -len(stems[key]))):
+        numbered = (f"{stems[key]}_{number}" for number in count(2))
+        candidates = chain([stems[key]], (name for name in numbered if name not in stems.values()))
+        names[key] = next(name for name in candidates if taken.isdisjoint(name + suffix for suffix in _SUFFIXES))
+        taken |= {names[key] + suffix for suffix in _SUFFIXES}
+
+    if renamed := [f"'{labels[key]}' is {names[key]}" for key in keys if names[key] != stems[key]]:
+        warn_at_caller(f"Names of columns clash, so {', '.join(renamed)}. Choose others with relabel or --label.")
+    return [names[key] + suffix for key in keys for suffix in _SUFFIXES]
+
+
+def _spell_name(label: str) -> str:
+    """Return a label without the characters that TeX would interpret. "KL-UCB+" becomes ``KL-UCB_plus``."""
+    label = re.sub(r"\+(?!\d)", " plus ", label.replace("...", "")).replace("*", " star ")
+    return re.sub(r"[^\w.-]+", "_", label).strip("_-") or "curve"

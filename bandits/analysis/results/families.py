@@ -1,6 +1,6 @@
 """Sweeps: cells that differ in one coordinate, such as a parameter or the horizon, arranged as panels and curves.
 
-Figures use this arrangement directly. A pivot table has a row for each curve of each panel.
+A figure draws the points of `families`, and `pivot`, `table` and `curves` have a row for each curve.
 """
 
 from __future__ import annotations
@@ -8,15 +8,16 @@ from __future__ import annotations
 import json
 import math
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, did_you_mean, warn_at_caller
 from ...shell import shell_quote
-from ...text.labels import as_call, format_values
+from ...text.labels import format_values
 from .cells import CellInfo, name_kind
-from .coordinates import Coordinate, find_size, is_number, list_coordinates, make_value_key
+from .coordinates import Coordinate, find_size, is_number, list_coordinates, make_value_key, sort_values
+from .family_rule import find_shared_title, label_families, spans_values
 from .grouping import group_by
 from .horizons import label_without_horizon
 from .partial_means import describe_partial_means
@@ -29,8 +30,6 @@ if TYPE_CHECKING:
 Rows = dict[tuple[str, str], dict[Any, CellInfo]]
 """Rows of a table, by panel and curve: the cell in each column."""
 
-_RUN_SETTINGS = ("seed", "run_seed", "T", "run_T")  # cells of different seeds or horizons are not joined into a curve
-
 
 @dataclass(frozen=True)
 class Point:
@@ -38,7 +37,7 @@ class Point:
 
     Attributes:
         panel, curve: Labels of the panel and the curve that show the cell.
-        value: The value of the swept parameter; None if the cell was not swept.
+        value: The value of the swept parameter. An agent that was not swept has None, and holds for all values.
         facts: The cell's metadata.
         is_swept: Whether the cell was swept, which tells the value None from no value.
     """
@@ -48,6 +47,11 @@ class Point:
     value: Any
     facts: CellInfo
     is_swept: bool = field(default=True, kw_only=True)
+
+    @property
+    def has_position(self) -> bool:
+        """Whether the cell has a position on the axis, as does an environment with a value but without a sweep."""
+        return self.is_swept or self.value is not None
 
     def family(self, kind: str) -> str:
         """Return the label of the sweep that the point is part of: an environment's panel, or an agent's curve."""
@@ -92,27 +96,24 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
     Raises:
         BadParameter: There is no such parameter, or it takes one value only.
     """
-    return _arrange_families(cells, _resolve_coordinate(cells, target), target)
-
-
-def _arrange_families(cells: Sequence[CellInfo], coordinate: Coordinate, target: str) -> Families:
+    coordinate = _resolve_coordinate(cells, target)
     points = _build_points(cells, coordinate)
     swept = [point for point in points if point.is_swept]
     if not swept:
         raise BadParameter(_explain_not_varied(cells, target, coordinate))
     if coordinate.kind == "environment":
-        points = _merge_joint_sweeps(points)
+        points = _join_tuned_agents(points, coordinate)
 
     owners = {point.facts.name_of(coordinate.kind) for point in swept}
     owner = owners.pop() if len(owners) == 1 else ""
-    values = _sort_values(point.value for point in swept)
+    values = sort_values(point.value for point in points if point.has_position)
     return Families(coordinate.path, coordinate.kind, owner, points, values, is_size=coordinate.is_size)
 
 
 def pivot(log: Records, against: str, at: int | None = None, *, column: str | None = None) -> pd.DataFrame:
     """Return the means of a sweep: one row per agent and environment, one column per value of a coordinate.
 
-    An agent without the parameter has the same mean in every column. An environment without the parameter is left out,
+    An agent that was not swept has the same mean in every column. An environment without the parameter is left out,
     with a warning. None is a value like any other. Messages and bits that were not counted are NaN.
 
     Args:
@@ -153,29 +154,19 @@ def make_value_index(values: Sequence[Any], name: str) -> pd.Index:
 def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows]:
     """Arrange a sweep as a table. Return the heads of the columns, which are numbers, None or text, and the rows.
 
-    A cell that was not swept, but has a value, gets a row with a single entry.
-
     Raises:
         BadParameter: There is no such parameter, it does not vary, or two cells would fill the same entry.
     """
-    coordinate = _resolve_coordinate(cells, against)
-    points = _arrange_families(cells, coordinate, against).points
-    cell_values = {}
-    for point in points:
-        value = coordinate.read(point.facts)
-        if point.is_swept or (coordinate.applies_to(point.facts) and value is not None):
-            cell_values[point.facts.key] = value
-
-    values = _sort_values(cell_values.values())
+    sweep = families(cells, against)
     heads = {
         make_value_key(value): value if value is None or is_number(value) else text
-        for value, text in zip(values, format_values(values), strict=True)
+        for value, text in zip(sweep.values, format_values(sweep.values), strict=True)
     }
     rows: Rows = {}
-    for point in points:
-        if point.facts.key in cell_values:
-            columns = [heads[make_value_key(cell_values[point.facts.key])]]
-        elif coordinate.kind == "agent":
+    for point in sweep.points:
+        if point.has_position:
+            columns = [heads[make_value_key(point.value)]]
+        elif sweep.kind == "agent":
             columns = list(heads.values())
         else:
             continue
@@ -211,26 +202,8 @@ def format_value(value: Any) -> str:
     return format_values([value])[0]
 
 
-def _merge_joint_sweeps(points: Sequence[Point]) -> list[Point]:
-    """Merge into one curve the cells of an agent whose parameters were swept jointly with the environment's."""
-    groups = group_by(points, lambda point: (point.panel, point.facts.agent_name))
-    curve_labels = {}
-    for (panel, agent), members in groups.items():
-        curves = [point.curve for point in members]
-        values = {json.dumps(point.value) for point in members}
-        if len(set(curves)) == len(values) == len(members) > 1:
-            curve_labels[panel, agent] = _find_shared_title(curves, agent)
-    return [replace(p, curve=curve_labels.get((p.panel, p.facts.agent_name), p.curve)) for p in points]
-
-
-def _sort_values(values: Iterable[Any]) -> list[Any]:
-    """Return the distinct values: numbers in increasing order, and then the others in order of declaration."""
-    distinct = {make_value_key(value): value for value in values}.values()
-    return [*sorted(filter(is_number, distinct)), *(value for value in distinct if not is_number(value))]
-
-
 def _is_swept(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
-    if len(_sort_values(map(coordinate.read, cells))) < 2:
+    if len(sort_values(map(coordinate.read, cells))) < 2:
         return False
     return any(point.is_swept for point in _build_points(cells, coordinate))
 
@@ -284,124 +257,54 @@ def _prefer_size(cells: Sequence[CellInfo], parameter: Coordinate) -> Coordinate
 
 def _build_points(cells: Sequence[CellInfo], coordinate: Coordinate) -> list[Point]:
     """Assign each cell a panel, a curve and a value of the coordinate."""
+    kind = coordinate.kind
+    sweeps = [
+        (label, family)
+        for group in group_by(filter(coordinate.applies_to, cells), lambda cell: cell.name_of(kind)).values()
+        for label, family in label_families(group, coordinate, kind)
+        if spans_values(family, coordinate)
+    ]
+    swept_keys = {cell.key for _, family in sweeps for cell in family}
+    counts = Counter({getattr(cell, kind) for cell in cells if cell.key not in swept_keys})
     labels: dict[str, str] = {}
-    for group in group_by(filter(coordinate.applies_to, cells), lambda cell: cell.name_of(coordinate.kind)).values():
-        labels |= _label_families(group, coordinate)
+    for label, family in sweeps:
+        counts[label] += 1
+        labels |= {cell.key: label if counts[label] == 1 else f"{label} #{counts[label]}" for cell in family}
 
     points = []
     for cell in cells:
-        if cell.key not in labels:
-            points.append(Point(cell.environment, cell.agent, None, cell, is_swept=False))
-        elif coordinate.kind == "agent":
-            points.append(Point(cell.environment, labels[cell.key], coordinate.read(cell), cell))
+        is_swept = cell.key in labels
+        value = coordinate.read(cell) if coordinate.applies_to(cell) and (is_swept or kind == "environment") else None
+        if kind == "agent":
+            points.append(Point(cell.environment, labels.get(cell.key, cell.agent), value, cell, is_swept=is_swept))
         else:
             curve = label_without_horizon(cell) if coordinate.is_horizon else cell.agent
-            points.append(Point(labels[cell.key], curve, coordinate.read(cell), cell))
+            points.append(Point(labels.get(cell.key, cell.environment), curve, value, cell, is_swept=is_swept))
     return points
 
 
-def _label_families(same_name_cells: Sequence[CellInfo], coordinate: Coordinate) -> dict[str, str]:
-    """Label the family of each swept cell of one registered name: by title, and by the other parameters that differ."""
-    values = {cell.key: make_value_key(coordinate.read(cell)) for cell in same_name_cells}
-
-    def group_families(joins_steps: bool) -> dict[tuple[str, ...], list[CellInfo]]:
-        differences = _list_differences(same_name_cells, coordinate, joins_steps)
-        return group_by(same_name_cells, lambda cell: tuple(differences[cell.key]))
-
-    def has_sweep(family: Sequence[CellInfo]) -> bool:
-        return len({values[cell.key] for cell in family}) > 1
-
-    members = group_families(joins_steps=False)
-    if coordinate.is_size and not all(map(has_sweep, members.values())):
-        members = group_families(joins_steps=True)
-
-    name = same_name_cells[0].name_of(coordinate.kind)
-    own_labels = {key: list({getattr(cell, coordinate.kind) for cell in family}) for key, family in members.items()}
-    titles = {key: _find_shared_title(own_labels[key], name) for key in members}
-    title_counts = Counter(titles.values())
+def _join_tuned_agents(points: Sequence[Point], coordinate: Coordinate) -> list[Point]:
+    """Join the pieces of an agent whose settings follow a coordinate of environments, as tuned or joint settings do."""
     labels: dict[str, str] = {}
-    for key, family in members.items():
-        label = titles[key]
-        if coordinate.is_horizon and len(own_labels[key]) == 1:
-            label = own_labels[key][0]
-        elif title_counts[label] > 1 or label == name or len(title_counts) == 1:
-            label = as_call(label, key)
-        if has_sweep(family):
-            labels |= {cell.key: label for cell in family}
-    return labels
-
-
-def _list_differences(cells: Sequence[CellInfo], coordinate: Coordinate, joins_steps: bool) -> dict[str, list[str]]:
-    """Return the other settings in which cells differ, by key. Cells with equal texts form a family.
-
-    A setting that changes with the coordinate, as in a joint sweep, shows all its values, and so splits no family. With
-    ``joins_steps``, this includes a count or list that changes in steps, as in M = 1, 2, 2, 4 for N = 4, 8, 16, 32.
-    """
-    settings = {cell.key: _list_settings(cell, coordinate) for cell in cells}
-    positions = {cell.key: coordinate.read(cell) for cell in cells}
-    differences: dict[str, list[str]] = {key: [] for key in settings}
-    for name in dict.fromkeys(name for names in settings.values() for name in names):
-        values = {key: by_name.get(name) for key, by_name in settings.items()}
-        if len(_sort_values(values.values())) < 2:
-            continue
-
-        texts = dict(zip(values, format_values(values.values()), strict=True))
-        has_lists = any(isinstance(value, list | dict) for value in values.values())
-        is_count = name.rpartition(".")[2].startswith("n_")
-        if name not in _RUN_SETTINGS and _follows_sweep(positions, values, joins_steps and (has_lists or is_count)):
-            if coordinate.is_size and has_lists:  # such as the K means, which go without saying
-                continue
-            by_position = {make_value_key(positions[key]): value for key, value in values.items()}
-            texts = dict.fromkeys(values, format_value(list(by_position.values())))
-        for key, text in texts.items():
-            if name in settings[key]:
-                differences[key].append(f"{name}={text}")
-    return differences
-
-
-def _follows_sweep(positions: Mapping[str, Any], values: Mapping[str, Any], joins_steps: bool) -> bool:
-    """Return whether a setting's values are a function of the positions in the sweep. Both are given by cell key."""
-    if len(_sort_values(value for key, value in values.items() if positions[key] is not None)) < 2:
-        return False  # such as the means of an instance that has no gap
-    pairs = {(make_value_key(positions[key]), make_value_key(value)) for key, value in values.items()}
-    is_function = len(dict(pairs)) == len(pairs)
-    is_one_to_one = len({value for _, value in pairs}) == len(pairs)
-    return is_function and (is_one_to_one or joins_steps)
-
-
-def _list_settings(cell: CellInfo, coordinate: Coordinate) -> dict[str, Any]:
-    """Return every other setting that can distinguish cells of one registered name. A trial's last step is implied."""
-    settings = cell.settings_of(coordinate.kind, coordinate.path)
-    if coordinate.is_horizon:  # each horizon is a run, and may have its own seed
-        return settings
-    if coordinate.is_size:
-        settings = {path: value for path, value in settings.items() if path.replace("of.", "") != coordinate.path}
-
-    horizon = None if cell.is_trial else cell.horizon
-    for name, value in (("seed", cell.seed), ("T", horizon)):
-        settings[f"run_{name}" if name in settings else name] = value
-    settings.pop(coordinate.path, None)
-    return settings
-
-
-def _find_shared_title(labels: Sequence[str], name: str) -> str:
-    """Return the title that all labels share before their brackets; otherwise the registered name."""
-    titles = {_cut_title(label) for label in labels}
-    if len(titles) == 1:
-        return titles.pop() or name
-    return name
-
-
-def _cut_title(label: str) -> str:
-    """Return the text before a label's last top-level bracket, or "" if the label has no brackets."""
-    starts = [k for k, letter in enumerate(label) if letter == "(" and label.count("(", 0, k) == label.count(")", 0, k)]
-    return label[: max(starts, default=0)].strip()
+    for panel in group_by(points, lambda point: point.panel).values():
+        n_values = len(sort_values(point.value for point in panel))
+        sizes = Counter(point.curve for point in panel)
+        for members in group_by(panel, lambda point: point.facts.agent_name).values():
+            pieces = [replace(point.facts, agent=point.curve) for point in members if sizes[point.curve] < n_values]
+            for label, family in label_families(pieces, coordinate, "agent") if pieces else ():
+                if len(family) == len(members):  # the title is enough for the only curve of its name
+                    label = find_shared_title(family, "agent")
+                curves = {cell.agent for cell in family}
+                has_one_cell_each = len(sort_values(map(coordinate.read, family))) == len(family)
+                if len(curves) > 1 and has_one_cell_each and label not in sizes.keys() - curves:
+                    labels |= {cell.key: label for cell in family}
+    return [replace(point, curve=labels.get(point.facts.key, point.curve)) for point in points]
 
 
 def _explain_not_varied(cells: Sequence[CellInfo], target: str, coordinate: Coordinate) -> str:
     """Return the error message for a coordinate that no sweep varied."""
     owners = list(filter(coordinate.applies_to, cells))
-    values = _sort_values(value for cell in owners if (value := coordinate.read(cell)) is not None)
+    values = sort_values(value for cell in owners if (value := coordinate.read(cell)) is not None)
     if not values:
         problem = "is null throughout"
     elif len(values) == 1:

@@ -37,7 +37,7 @@ from ...text.html import html, join_html
 from ...text.tables import TextTable
 from ...text.wording import count
 from . import curves, families, identification, pairs, results_table, summaries
-from .cells import CellInfo, expand_instances, read_facts
+from .cells import CellInfo, expand_instances, mark_joint_sweeps, read_facts
 from .coordinates import tabulate_coordinates
 from .goals import attach_goals
 from .reader import Reader
@@ -84,10 +84,12 @@ class Log(LogView):
     """
 
     @classmethod
-    def in_memory(cls, cells: pa.Table, tables: dict[str, pa.Table], *, goal: DeclaredGoal = None) -> Log:
+    def in_memory(
+        cls, cells: pa.Table, tables: dict[str, pa.Table], *, goal: DeclaredGoal = None, tied: Sequence[Any] = ()
+    ) -> Log:
         """Build a log from the results of jobs: a table like cells.parquet, and each cell's rows by cell key."""
         reader = Reader(tables=tables)
-        described = attach_goals(read_facts(cells, {}), {"": goal})
+        described = attach_goals(mark_joint_sweeps(read_facts(cells, {}), tied), {"": goal})
         return cls(with_mean_bounds(abbreviate_cell_labels(described), reader), reader)
 
     def __repr__(self) -> str:
@@ -343,7 +345,8 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
     for folder in folders:
         record = runs[folder.place]
         try:
-            cells += read_facts(folder.cells(), record.timing, folder.place, record.stream_version)
+            run_cells = read_facts(folder.cells(), record.timing, folder.place, record.stream_version)
+            cells += mark_joint_sweeps(run_cells, record.declaration.get("tied", ()))
         except (KeyError, TypeError, ValueError) as error:
             raise RunFolderError(f"cannot read {folder.place}/cells.parquet: {in_one_line(error)}") from error
     cells = attach_goals(cells, {run: record.goal for run, record in runs.items()})

@@ -16,6 +16,7 @@ READERS = {
     "json": pd.read_json,
     "jsonl": partial(pd.read_json, lines=True),
     "tsv": pd.read_table,
+    "dat": partial(pd.read_csv, sep=r"\s+"),
     "csv.gz": pd.read_csv,
     "json.xz": pd.read_json,
     "parquet": pd.read_parquet,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ from bandits import Experiment, agent, environment, load, run, simulate
 from bandits.cli.tune_agents import state_goal
 from bandits.errors import BadParameter, RunFolderError
 from bandits.runs import resume
+from bandits.runs.until_separated import StoppingRule, continue_until_separated, start_until_separated
 from bandits.scheduler import Settings
 
 SERIAL = Settings("serial", debug=True)  # plays the classes below in this process
@@ -69,6 +71,76 @@ def test_every_ranking_follows_the_goal(goal, winner, loser):
     assert log.table().to_pandas()["shop", "best"].to_dict() == {winner: True, loser: False}
     assert str(log).index(winner) < str(log).index(loser)
     assert log.pareto("regret").set_index("agent")["efficient"][POOR] == (winner == POOR)
+
+
+def play_until_separated(study, folder):
+    start_until_separated(study, StoppingRule(4, 8), folder, SERIAL)
+    return load(folder)
+
+
+@pytest.mark.parametrize(
+    ("goal", "line"),
+    [("max", f"{RICH} is better than"), ("min", f"{POOR} is better than"), (None, f"{POOR} is lower than")],
+)
+def test_sequential_test_names_the_winner_of_the_table(goal, line, tmp_path):
+    log = play_until_separated(declare(goal), tmp_path / "run")
+
+    (verdict,) = log.verdicts().to_dict("records")
+
+    assert verdict["line"].startswith(line)
+    assert " revenue at look" in verdict["line"]
+    assert verdict["gain"] == pytest.approx(log.compare()["gain"][0])
+
+
+def test_stored_and_pinned_sequential_tests_go_on_with_regret(tmp_path):
+    play_until_separated(declare("min").replace(release="0.9.0"), tmp_path / "run")
+    record = json.loads((tmp_path / "run" / "run.json").read_text())
+    del record["experiment"]["release"], record["crc32"]
+    (tmp_path / "run" / "run.json").write_text(json.dumps(record))
+
+    continue_until_separated(tmp_path / "run", 16, settings=SERIAL)
+
+    with pytest.warns(UserWarning, match="began with regret, and says nothing about revenue"):
+        assert load(tmp_path / "run").verdicts()["line"][0].startswith(f"{RICH} is better than {POOR} by 24")
+
+
+def test_environments_with_different_metrics_are_ranked_by_regret_and_warn():
+    study = declare("min")
+    environments = [*study.environments, environment("bernoulli", means=[0.2, 0.7])]
+    log = simulate(environments, study.agents, horizon=30, replications=4, goal={"revenue": "min"})
+
+    with pytest.warns(UserWarning, match='ranked by regret.*column="revenue"'):
+        assert log.compare()["agent"].tolist() == [RICH, RICH]
+
+
+class Quit(Offer):
+    """Plays the best arm and stops late, or a poor arm and stops early: regret and samples disagree."""
+
+    played_rounds = 0
+
+    def update(self, arm, reward):
+        self.played_rounds += 1
+
+    def answer(self):
+        return 1 if self.played_rounds >= (3, 12)[self.choice] else None
+
+
+def test_rankings_of_agents_that_stop_keep_regret_and_warn_once(bandits):
+    agents = [agent(Quit, choice=0).named("quick"), agent(Quit, choice=1).named("slow")]
+    coins = environment("bernoulli", means=[0.2, 0.7]).named("coins")
+    log = run(declare(None).replace(environments=[coins], agents=agents, replications=12), "run", settings=SERIAL)
+
+    for rank in (log.table, log.compare, log.best, lambda: log.pareto("reward"), lambda: log.plot("difference")):
+        with pytest.warns(UserWarning, match='column="samples"') as caught:
+            rank()
+        assert len(caught) == 1
+    with pytest.warns(UserWarning, match='column="samples"'):
+        assert log.compare()["agent"][0] == "slow"
+    assert log.table(column="regret").to_pandas()["coins", "best"].to_dict() == {"quick": False, "slow": True}
+    assert log.table(column="samples").to_pandas()["coins", "best"].to_dict() == {"quick": True, "slow": False}
+    assert bandits("compare", "run", "--json").json["pairs"][0]["agent"] == "quick"
+    assert "12" not in bandits("show", "run", "--at", "5").out.partition("slow")[2].splitlines()[0]
+    assert "--column samples" in Path(bandits("report", "run").out.strip()).read_text(encoding="utf-8")
 
 
 def test_unstated_goal_prefers_less_and_warns():

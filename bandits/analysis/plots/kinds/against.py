@@ -20,7 +20,7 @@ from ...results.views import LogView
 from ...statistics.crossed import Margins
 from ..bands import check_band, draw_level, format_band_title, read_band_ratios, read_band_values, summarise_values
 from ..caveats import select_drawable
-from ..heights import limit_height
+from ..heights import limit_height, set_log_height
 from ..panels import Grid, format_log_ticks, format_omissions, format_round, require_replications, resolve_log_axes
 from ..style import get_style, line_style, marker, plain_text
 from ..theory import (
@@ -79,8 +79,8 @@ def draw_against(
     column = "regret" if ratio else selection.column(column)
     selection, notes = select_drawable(selection, column)
     sweep = _set_none_apart(families(selection.cells, parameter))
-    points = [point for point in sweep.points if sweep.kind == "agent" or point.is_swept]
-    unswept_points = [point for point in sweep.points if sweep.kind == "environment" and not point.is_swept]
+    points = [point for point in sweep.points if sweep.kind == "agent" or point.has_position]
+    unswept_points = [point for point in sweep.points if sweep.kind == "environment" and not point.has_position]
     missing = {point.facts.environment: f"{sweep.parameter} does not vary" for point in unswept_points}
     if ratio:
         without_ratio = {
@@ -184,6 +184,7 @@ class _Panel:
         values: The values of each cell, (R,), by cell key.
         ratio, at, column: As for `draw_against`.
         curves: The y values of each curve drawn so far.
+        highs: The upper ends of each curve's error bars.
         lower_maxima: Maximum of each lower bound.
         lower_values: All y values of the lower bounds.
         upper_maxima: Maximum of each agent's upper bound.
@@ -197,6 +198,7 @@ class _Panel:
     at: int | None
     column: str
     curves: dict[str, FloatArray] = field(default_factory=dict)
+    highs: dict[str, FloatArray] = field(default_factory=dict)
     lower_maxima: dict[str, float] = field(default_factory=dict)
     lower_values: list[float] = field(default_factory=list)
     upper_maxima: dict[str, float] = field(default_factory=dict)
@@ -211,6 +213,8 @@ class _Panel:
         """Draw curves, level lines and bounds."""
         for name, i in curves.items():
             if curve_points := [point for point in self.points if point.curve == name]:
+                if curve_points[0].has_position:
+                    curve_points.sort(key=self.x)
                 self.curves[name] = np.sort(self._draw_curve(i, name, curve_points, band))
                 self._draw_upper_bound(i, name, curve_points)
         if self.ratio:
@@ -229,24 +233,25 @@ class _Panel:
         """Set the scales and limits of both axes."""
         if log_y and self.curves and (self.collect_heights() > 0).any():
             heights = self.collect_heights()
-            # A mask would hide the whole error bar if its lower end is negative.
-            self.panel.set_yscale("log", nonpositive="clip" if (heights > 0).all() else "mask")
+            set_log_height(self.panel)
             # An error bar that ends near 0 would stretch the axis over empty decades.
             self.panel.set_ylim(bottom=max(self.panel.get_ylim()[0], heights[heights > 0].min() / 4))
             format_log_ticks(self.panel.yaxis, *self.panel.get_ylim())
         elif self.curves and self.column in ("regret", "regret_per_learner"):
             min_top = 1.2 if self.ratio else 0.0
-            limit_height(self.panel, self.curves, self.lower_maxima, least=min_top, upper=self.upper_maxima)
+            lowest = min(0.0, 1.04 * self.panel.dataLim.ymin)  # an error bar may reach below 0
+            ends: dict[str, Any] = {"least": min_top, "lowest": lowest, "upper": self.upper_maxima, "highs": self.highs}
+            limit_height(self.panel, self.curves, self.lower_maxima, **ends)
         self._set_x_axis(log_x)
 
     def _draw_curve(self, i: int, name: str, curve_points: list[Point], band: str) -> FloatArray:
         """Draw the i-th curve with error bars, and return its y values. An unswept agent is a horizontal line."""
-        if not curve_points[0].is_swept:
-            return np.array([draw_level(self.panel, self.values[curve_points[0].facts.key], band, i, name)])
-
-        curve_points = sorted(curve_points, key=self.x)
         summaries = [summarise_values(self.values[point.facts.key], band) for point in curve_points]
         bars = np.array(summaries, dtype=np.float64)
+        self.highs[name] = bars[:, 2]
+        if not curve_points[0].has_position:
+            return np.array([draw_level(self.panel, self.values[curve_points[0].facts.key], band, i, name)])
+
         centres: FloatArray = bars[:, 0]
         error = None
         if not np.isnan(bars[:, 1:]).all():
@@ -259,9 +264,8 @@ class _Panel:
 
     def _draw_upper_bound(self, i: int, name: str, curve_points: list[Point]) -> None:
         """Draw the upper bound of the i-th curve at the points where a bound is known."""
-        if self.ratio or self.column != "regret" or not curve_points[0].is_swept:
+        if self.ratio or self.column != "regret" or not curve_points[0].has_position:
             return
-        curve_points = sorted(curve_points, key=self.x)
         constants = np.array([point.facts.upper_bound for point in curve_points], dtype=np.float64)  # None becomes NaN
         if not np.isnan(constants).all():
             heights = constants * np.log([point.facts.checkpoint(self.at) for point in curve_points])
@@ -279,19 +283,18 @@ class _Panel:
             ]
             if not point_bounds:
                 break
-            level = {}
-            for point, bound in point_bounds:
-                position = self.x(point) if point.is_swept else None
-                level[position] = point.facts.bound_at(self.at, bound)
+            heights = [point.facts.bound_at(self.at, bound) for point, bound in point_bounds]
             least_certain = min((bound for _, bound in point_bounds), key=lambda bound: bound.status == "proved")
             options = bound_line(bound_name(least_certain, k, "T"), k)
             if self.sweep.kind == "agent":
-                self.panel.axhline(max(level.values()), **options)
+                for height in sorted(set(heights)):  # one for each horizon
+                    self.panel.axhline(height, **options)
             else:
-                positions = sorted(x for x in level if x is not None)
-                self.panel.plot(positions, [level[x] for x in positions], **options)
-            lower_bounds[least_certain.label] = max(level.values())
-            self.lower_values += level.values()
+                level = {self.x(point): height for (point, _), height in zip(point_bounds, heights, strict=True)}
+                mark = "_" if len(level) == 1 else None  # a line needs two points
+                self.panel.plot(sorted(level), [level[x] for x in sorted(level)], marker=mark, **options)
+            lower_bounds[least_certain.label] = max(heights)
+            self.lower_values += heights
         return lower_bounds
 
     def _set_x_axis(self, log_x: bool) -> None:

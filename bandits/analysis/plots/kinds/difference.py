@@ -178,5 +178,6 @@ def _draw_panel(
     bottom = min([0.0, *(float(np.nanmin(end)) for end in ends)])
     if not any(np.nan_to_num(middle).any() for middle in centre_lines.values()):
         bottom = -1.0  # if all differences are 0, centre the lines so that the frame does not hide them
-    limit_height(panel, centre_lines, least=-bottom, lowest=1.08 * bottom, wide=0.6)
+    highs = {agent: band.high for agent, band in bands.items()}
+    limit_height(panel, centre_lines, least=-bottom, lowest=1.08 * bottom, wide=0.6, highs=highs)
     skip_flat_start(panel, [(bands[agent].t, middle) for agent, middle in centre_lines.items()])

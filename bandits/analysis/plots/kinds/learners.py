@@ -64,7 +64,7 @@ def draw_learners(
                 _draw_points(panel, x + shift, values[cell.key], band, labels.index(cell.agent), cell.agent)
         panel.set(ylabel="regret of the learner", yscale="log" if log_y else "linear")
         if not log_y:
-            panel.set_ylim(bottom=0)
+            panel.set_ylim(bottom=min(0, 1.04 * panel.dataLim.ymin))
         grid.head(environment)
     title = format_band_title(f"regret of each learner{format_round(cells, at)}", band, replications, "bars")
     return grid.finish(title)

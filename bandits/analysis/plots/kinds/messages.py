@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
 from ....errors import NotLogged
-from ....text.labels import as_call
 from ...results.cells import CellInfo, by_environment, varied
-from ...results.families import families, format_sweep_values, format_value
+from ...results.coordinates import Coordinate
+from ...results.families import families, format_sweep_values
+from ...results.family_rule import label_families
 from ...results.grouping import group_by
 from ...results.log import Log
 from ...results.partial_means import describe_partial_means
@@ -114,7 +114,7 @@ def _draw_communication(
         _scale_cost_axis(panel, list(mean_costs.values()), log_x)
         panel.set_yscale("log" if log_y else "linear")
         if not log_y:
-            panel.set_ylim(0, 1.04 * panel.get_ylim()[1])
+            panel.set_ylim(min(0, 1.04 * panel.dataLim.ymin), 1.04 * panel.get_ylim()[1])
         panel.set_xlabel(f"{cost} of all learners")
         panel.set_ylabel("regret of all learners")
         grid.head(environment)
@@ -141,26 +141,18 @@ class _Series(NamedTuple):
 def _group_into_series(cells: Sequence[CellInfo], uncounted_reasons: Mapping[str, str | None]) -> list[_Series]:
     """Return the legend entries of one environment."""
     series = []
-    by_agent = group_by(cells, lambda cell: (cell.agent.partition("(")[0].strip(), cell.agent_name))
-    for (title, _), agent_cells in by_agent.items():
+    for agent_cells in group_by(cells, lambda cell: cell.agent_name).values():
         parameter = _find_swept_parameter(agent_cells)
         if parameter is None or any(uncounted_reasons[cell.key] for cell in agent_cells):
             series += [_make_single_series(cell, uncounted_reasons[cell.key]) for cell in agent_cells]
             continue
 
-        other_parameters = [name.removeprefix("agent.") for name in varied(agent_cells) if name != f"agent.{parameter}"]
-        curves = group_by(agent_cells, partial(_format_settings, other_parameters))
-        if len(curves) == len(agent_cells):  # a joint sweep: the other parameters change with the swept parameter
-            curves = {(): agent_cells}
-        for settings, group in curves.items():
-            group.sort(key=lambda cell: cell.agent_parameters[parameter])
-            values = [cell.agent_parameters[parameter] for cell in group]
-            span = f"{values[0]:g}"
-            if len(group) > 1:
-                span += f" to {values[-1]:g}"
-            series.append(
-                _Series(f"{as_call(title, settings)}, {parameter} = {span}", group, [f"{value:g}" for value in values])
-            )
+        coordinate = Coordinate("agent", parameter)
+        for label, family in label_families(agent_cells, coordinate, "agent"):
+            family.sort(key=coordinate.read)
+            values = [f"{coordinate.read(cell):g}" for cell in family]
+            label = f"{label}, {parameter} = {values[0]} to {values[-1]}" if len(family) > 1 else family[0].agent
+            series.append(_Series(label, family, values))
     return series
 
 
@@ -186,10 +178,6 @@ def _join_sweep(
         values = [texts[sweep.values.index(point.value)] for point in points]
         entries.append(_Series(curve, [point.facts for point in points], values))
     return series
-
-
-def _format_settings(names: Sequence[str], cell: CellInfo) -> tuple[str, ...]:
-    return tuple(f"{name}={format_value(cell.agent_parameters.get(name))}" for name in names)
 
 
 def _find_swept_parameter(agent_cells: Sequence[CellInfo]) -> str | None:

@@ -122,4 +122,4 @@ def _draw_panel(
     if log_y:
         panel.set_yscale("log")
     else:
-        limit_height(panel, centre_lines, least=1.2)
+        limit_height(panel, centre_lines, least=1.2, highs={agent: band.high for agent, band in bands.items()})

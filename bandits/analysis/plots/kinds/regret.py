@@ -14,7 +14,7 @@ from ...results.tables import environment_notes
 from ...results.views import LogView
 from ..bands import check_band, compute_band, draw_bands, format_band_title
 from ..caveats import select_drawable
-from ..heights import limit_height
+from ..heights import limit_height, set_log_height
 from ..panels import Grid, axis_name, require_replications, resolve_log_axes, set_time_axis, skip_flat_start
 from ..theory import (
     all_bounds,
@@ -109,12 +109,12 @@ def _draw_panel(
 ) -> None:
     centre_lines = draw_bands(panel, {cell.agent: bands[cell.key] for cell in cells}, labels)
 
-    t = cells[0].checkpoints
+    rounds = np.unique(np.concatenate([bands[cell.key].t for cell in cells]))
     lower_bounds = {}
     for k, bound in enumerate(all_bounds(cells[0], column)):
-        lower_bounds[bound.label] = cells[0].bound_at(None, bound)
-        mark = "_" if t.size == 1 else None  # a line needs two rounds
-        panel.plot(t, bound.at(t), marker=mark, **bound_line(bound_name(bound, k), k))
+        lower_bounds[bound.label] = float(bound.at(rounds)[-1])
+        mark = "_" if rounds.size == 1 else None  # a line needs two rounds
+        panel.plot(rounds, bound.at(rounds), marker=mark, **bound_line(bound_name(bound, k), k))
 
     upper_bounds = {}
     for cell in _select_upper_bounded(cells, column):
@@ -129,14 +129,14 @@ def _draw_panel(
         panel.yaxis.set_major_formatter(lambda share, _: f"{100 * share:g}")
     grows_like_log = column == "regret" and is_stationary(cells[0].bound)
     log_t, log_y = resolve_log_axes(log, "x" if grows_like_log else "")
-    rounds = np.unique(np.concatenate([bands[cell.key].t for cell in cells]))
     if log_t:
         rounds = rounds[rounds > 0]
     set_time_axis(panel, rounds, log_t)
     if log_y and any((middle > 0).any() for middle in centre_lines.values()):
-        panel.set_yscale("log", nonpositive="mask")
+        set_log_height(panel)
     elif centre_lines and column in ("regret", "regret_per_learner"):
-        limit_height(panel, centre_lines, lower_bounds, upper=upper_bounds)
+        highs = {cell.agent: bands[cell.key].high for cell in cells}
+        limit_height(panel, centre_lines, lower_bounds, upper=upper_bounds, highs=highs)
         skip_flat_start(
             panel, [(cell.checkpoints, centre_lines[cell.agent]) for cell in cells if cell.agent in centre_lines]
         )

@@ -109,6 +109,7 @@ class MetricLog(LogView):
         super().__init__(list(self._cells.values()), Reader(trials.folders))
         if not any(map(self._find_values, self.cells)):
             raise NotLogged(self.why_empty() if at is None else f"nothing was logged at step {at}")
+        trials.warn_of_omissions(at, metrics)
 
     def _build_cell(self, variant: Variant, name: str, metric: str, better: str | None) -> MetricCell:
         first = variant.first

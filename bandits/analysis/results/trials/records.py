@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -9,12 +10,13 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from ....errors import DamagedPart, NotLogged, did_you_mean
+from ....errors import DamagedPart, NotLogged, did_you_mean, warn_at_caller
 from ....io.store.parts import read_table_metadata
 from ....io.store.run_entries import SearchEntry
 from ....io.store.run_folder import SCHEMA, RunFolder
 from ....numerics.arrays import FloatArray, IntArray
 from ....text.labels import round_labels
+from ....text.wording import count
 from ...statistics.direction import Goal
 from .perplexity import PERPLEXITY, TOKENS, linearise_perplexity
 from .variants import TrialFacts, Values, Variant, group_variants
@@ -161,6 +163,28 @@ class TrialRecords:
         """Return the steps at which any replication of a variant has logged a metric, increasing."""
         steps = [self._filter_rows(trial, metric)["step"].to_numpy() for trial in variant.trials]
         return np.unique(np.concatenate(steps)).astype(np.int64)
+
+    def warn_of_omissions(self, at: int | None, metrics: Sequence[str]) -> None:
+        """Name the variants and replications that a table at a step lacks, because they logged at other steps only."""
+        if at is None:
+            return
+        variants = self.variants(at)
+        counts = {(v.label, metric): self._count_replications(v, metric, at) for v in variants for metric in metrics}
+        shown = {name for key, (n_at_step, _) in counts.items() if n_at_step for name in key}
+        omissions = [
+            f"{label} ({metric}, {n - n_at_step} of {count(n, 'replication')})"
+            for (label, metric), (n_at_step, n) in counts.items()
+            if n_at_step < n and (metric in shown or label not in shown)
+        ]
+        if shown and omissions:
+            warn_at_caller(f"Left out, as nothing was logged at step {at:,}: {'; '.join(omissions)}.")
+
+    def _count_replications(self, variant: Variant, metric: str, at: int) -> tuple[int, int]:
+        """Return how many replications have logged a metric at a step, and how many at any step."""
+        tables = [self._filter_rows(trial, metric) for trial in variant.trials]
+        at_step = [rows.filter(pc.equal(rows["step"], at)) for rows in tables]
+        n_at_step, n = (sum(len(rows["replication"].unique()) for rows in part) for part in (at_step, tables))
+        return n_at_step, n
 
     def read_curves(self, variant: Variant, metric: str, steps: IntArray) -> FloatArray:
         """Return each replication's metric at some steps, (N, S): linear between logged steps, and NaN outside."""

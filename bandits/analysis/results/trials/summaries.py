@@ -79,6 +79,7 @@ def summary(
 
     if missing_error is not None and not rows:
         raise NotLogged(f"nothing was logged at step {at}") from missing_error
+    log.warn_of_omissions(at, [metric] if metric else list_metrics(log, *variants))
     return pd.DataFrame(rows, columns=_COLUMNS)
 
 
@@ -158,6 +159,7 @@ def comparisons(
                 pairs += compare_variants(log, [variants[i] for i in members], metric_name, at, reference, alpha, level)
     if not pairs:
         raise NotLogged("nothing to compare: no metric was logged by two trials of one task")
+    log.warn_of_omissions(at, metrics)
     return pairs
 
 

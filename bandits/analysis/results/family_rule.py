@@ -1,0 +1,148 @@
+"""The rule by which cells form a family along a coordinate. A family of agents is a curve; of environments, a panel.
+
+Cells of one registered name form a family if they share a title, and agree in every other setting. A setting that
+follows the coordinate, as in a joint sweep, splits no family: the label lists its values.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ...text.labels import as_call, format_values
+from .cells import CellInfo
+from .coordinates import Coordinate, make_value_key, sort_values
+from .grouping import group_by
+
+_RUN_SETTINGS = ("seed", "run_seed", "T", "run_T")  # cells of different seeds or horizons are not joined into a curve
+# Ever coarser ways to read a title: "Ours (fast)" in "Ours (fast)(c=2)", "easy" in "easy (2 arms)" and in "easy 2".
+_AFTER_TITLE = (r"\((seed |[^()]*=).*\)", r"\(.*", r"\(.*|\d[\d.,]*")
+
+
+def label_families(cells: Sequence[CellInfo], coordinate: Coordinate, kind: str) -> list[tuple[str, list[CellInfo]]]:
+    """Return the families of an "agent" or "environment" of one registered name, each after its label."""
+    settings = _tabulate_settings(cells, coordinate, kind)
+    titles = _find_titles(cells, coordinate, kind)
+    if not settings and len(set(titles.values())) < 2:  # such as a sweep in which one value has a name of its own
+        titles = {}
+    by_title = group_by(cells, lambda cell: titles.get(cell.key, ""))
+
+    members = {}
+    for title, group in by_title.items():
+        split = _split_by_settings(group, settings, coordinate, kind, joins_steps=False)
+        if coordinate.is_size and not all(spans_values(family, coordinate) for family in split.values()):
+            split = _split_by_settings(group, settings, coordinate, kind, joins_steps=True)
+        for differences, family in split.items():
+            heading = title if title and len(by_title) > 1 else find_shared_title(family, kind)
+            members[title, differences] = heading, family
+
+    heading_counts = Counter(heading for heading, _ in members.values())
+    labelled = []
+    for (_, differences), (label, family) in members.items():
+        if coordinate.is_horizon and len({getattr(cell, kind) for cell in family}) == 1:
+            label = getattr(family[0], kind)
+        elif heading_counts[label] > 1 or label == family[0].name_of(kind) or len(heading_counts) == 1:
+            label = as_call(label, differences)
+        labelled.append((label, family))
+    return labelled
+
+
+def spans_values(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
+    """Return whether cells have several values of a coordinate."""
+    return len(sort_values(map(coordinate.read, cells))) > 1
+
+
+def find_shared_title(cells: Sequence[CellInfo], kind: str) -> str:
+    """Return the title that all labels share before their brackets; otherwise the registered name."""
+    for pattern in _AFTER_TITLE[:2]:
+        title, *others = {_cut_title(getattr(cell, kind), pattern) for cell in cells}
+        if title and not others:
+            return title
+    return cells[0].name_of(kind)
+
+
+def _cut_title(label: str, pattern: str) -> str:
+    return " ".join(re.sub(pattern, "", label).split()).strip(" ,:=_#")
+
+
+def _find_titles(cells: Sequence[CellInfo], coordinate: Coordinate, kind: str) -> dict[str, str]:
+    """Return, by key, the title that a cell shares with cells at other values of the coordinate, if there is one."""
+    titles: dict[str, str] = {}
+    for pattern in _AFTER_TITLE:
+        remaining = [(_cut_title(getattr(cell, kind), pattern), cell) for cell in cells if cell.key not in titles]
+        for title, pairs in group_by(remaining, lambda pair: pair[0]).items():
+            if title and spans_values([cell for _, cell in pairs], coordinate):
+                titles |= {cell.key: title for _, cell in pairs}
+    return titles
+
+
+def _tabulate_settings(cells: Sequence[CellInfo], coordinate: Coordinate, kind: str) -> dict[str, dict[str, Any]]:
+    """Return the other settings in which cells differ: by name, then by the key of each cell that has the setting."""
+    table: dict[str, dict[str, Any]] = {}
+    for cell in cells:
+        settings = _list_settings(cell, coordinate) if kind == coordinate.kind else cell.settings_of(kind)
+        for name, value in settings.items():
+            table.setdefault(name, {})[cell.key] = value
+    return {name: values for name, values in table.items() if len(sort_values(values.get(c.key) for c in cells)) > 1}
+
+
+def _list_settings(cell: CellInfo, coordinate: Coordinate) -> dict[str, Any]:
+    """Return every other setting that can distinguish cells of one registered name. A trial's last step is implied."""
+    settings = cell.settings_of(coordinate.kind, coordinate.path)
+    if coordinate.is_horizon:  # each horizon is a run, and may have its own seed
+        return settings
+    if coordinate.is_size:
+        settings = {path: value for path, value in settings.items() if path.replace("of.", "") != coordinate.path}
+
+    horizon = None if cell.is_trial else cell.horizon
+    for name, value in (("seed", cell.seed), ("T", horizon)):
+        settings[f"run_{name}" if name in settings else name] = value
+    settings.pop(coordinate.path, None)
+    return settings
+
+
+def _split_by_settings(
+    cells: Sequence[CellInfo],
+    settings: Mapping[str, Mapping[str, Any]],
+    coordinate: Coordinate,
+    kind: str,
+    *,
+    joins_steps: bool,
+) -> dict[tuple[str, ...], list[CellInfo]]:
+    """Group cells by their settings as text. A setting that follows the coordinate lists its values, in axis order.
+
+    Such a setting may repeat a value if it was declared in a joint sweep, or is an agent's on an axis of environments.
+    With ``joins_steps``, so may a count or a list, as in M = 1, 2, 2, 4 for N = 4, 8, 16, 32, and any setting along T.
+    """
+    positions = {cell.key: coordinate.read(cell) for cell in cells}
+    tied = [names for cell in cells for names in cell.tied if coordinate.path.rpartition(".")[2] in names]
+    differences: dict[str, list[str]] = {cell.key: [] for cell in cells}
+    for path, all_values in settings.items():
+        name = path.rpartition(".")[2]
+        values = {key: all_values.get(key) for key in positions}
+        texts = dict(zip(all_values, format_values(all_values.values()), strict=True))
+        has_lists = any(isinstance(value, list | dict) for value in values.values())
+        is_step = joins_steps and (has_lists or name.startswith("n_") or coordinate.is_horizon)
+        may_repeat = is_step or kind != coordinate.kind or any(name in names for names in tied)
+
+        if path not in _RUN_SETTINGS and _follows_sweep(positions, values, may_repeat):
+            if coordinate.is_size and has_lists and kind == "environment":  # such as the K means: they go unsaid
+                continue
+            by_position = {make_value_key(positions[key]): value for key, value in values.items()}
+            in_order = [by_position[make_value_key(position)] for position in sort_values(positions.values())]
+            texts = dict.fromkeys(texts, format_values([in_order])[0])
+        for key in differences.keys() & texts.keys():
+            differences[key].append(f"{path}={texts[key]}")
+    return group_by(cells, lambda cell: tuple(differences[cell.key]))
+
+
+def _follows_sweep(positions: Mapping[str, Any], values: Mapping[str, Any], may_repeat: bool) -> bool:
+    """Return whether a setting's values are a function of the positions in the sweep. Both are given by cell key."""
+    if len(sort_values(value for key, value in values.items() if positions[key] is not None)) < 2:
+        return False  # such as the means of an instance that has no gap
+    pairs = {(make_value_key(positions[key]), make_value_key(value)) for key, value in values.items()}
+    is_function = len(dict(pairs)) == len(pairs)
+    is_one_to_one = len({value for _, value in pairs}) == len(pairs)
+    return is_function and (is_one_to_one or may_repeat)
