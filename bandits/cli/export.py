@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
 
 
-DATA_FORMATS = ("csv", "tsv", "dat", "json", "jsonl", "parquet")  # for programs: exact labels, and coordinates
+DATA_FORMATS = ("csv", "tsv", "json", "jsonl", "parquet", "dat")  # for programs: exact labels, and coordinates
 FORMATS = (*DATA_FORMATS, "latex", "markdown")
 ENDINGS = {f".{name}": name for name in FORMATS} | {
     ".ndjson": "jsonl",

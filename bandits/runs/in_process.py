@@ -13,6 +13,7 @@ from ..numerics.compile_clock import exclude_compilation
 from ..scheduler.settings import Settings
 from ..scheduler.signals import interrupt_outside_llvm
 from ..simulation.cell import format_skipped_pairs
+from ..simulation.cells.assumptions.notes import are_notes_shown
 from ..simulation.checking.repeated_warnings import skip_repeated_warnings
 from ..simulation.experiment import Experiment
 from ..simulation.job import make_jobs
@@ -120,4 +121,6 @@ def play_here(experiment: Experiment) -> Log:
 
             tables[job.key] = job.rows(0, job.replications, on_progress)
     described = pa.Table.from_pylist(*experiment.describe(cells))
-    return Log.in_memory(described, tables, goal=experiment.goal, tied=experiment.tied)
+    log = Log.in_memory(described, tables, goal=experiment.goal, tied=experiment.tied)
+    log._has_warned = are_notes_shown()
+    return log

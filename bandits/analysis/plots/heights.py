@@ -47,7 +47,7 @@ def limit_height(
     top = choose_axis_top(curves, theory, least)[0]
     for name, high in (highs or {}).items():
         if name in curves and curves[name][-1] <= top:
-            least = max(least, 1.02 * float(high.max(initial=0.0, where=np.isfinite(high))))
+            least = max(least, 1.08 * float(high.max(initial=0.0, where=np.isfinite(high))))
 
     upper = upper or {}
     ends = list(upper.values())

@@ -80,19 +80,3 @@ def attach_goals(cells: Sequence[CellInfo], goal_by_run: Mapping[str, DeclaredGo
                     "correct one study, and run it again"
                 )
     return [replace(cell, goals=goals) for cell in cells]
-
-
-def find_cost_sign(cells: Sequence[CellInfo], column: str) -> float | None:
-    """Return -1 if more of a column is better, 1 if less is, and None if that is unknown."""
-    criterion = choose_criterion(cells, column)
-    return criterion.sign if criterion.goal else None
-
-
-def choose_cost_sign(cells: Sequence[CellInfo], column: str) -> float:
-    """Return `Criterion.sign`."""
-    return choose_criterion(cells, column).sign
-
-
-def warn_of_unknown_goal(cells: Sequence[CellInfo], column: str) -> None:
-    """Call `Criterion.warn_of_unknown_goal`."""
-    choose_criterion(cells, column).warn_of_unknown_goal()

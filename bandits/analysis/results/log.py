@@ -35,7 +35,7 @@ from ...io.store.run_view import RunView
 from ...simulation.declaring.goals import DeclaredGoal
 from ...text.html import html, join_html
 from ...text.tables import TextTable
-from ...text.wording import count
+from ...text.wording import count, join_first_names
 from . import curves, families, identification, pairs, results_table, summaries
 from .cells import CellInfo, expand_instances, mark_joint_sweeps, read_facts
 from .coordinates import tabulate_coordinates
@@ -83,6 +83,8 @@ class Log(LogView):
         20
     """
 
+    _has_warned = False  # whether this process has shown the notes on assumptions as warnings
+
     @classmethod
     def in_memory(
         cls, cells: pa.Table, tables: dict[str, pa.Table], *, goal: DeclaredGoal = None, tied: Sequence[Any] = ()
@@ -126,6 +128,11 @@ class Log(LogView):
             tables, notes = leading_tables(averaged_log._round_labels(), speed=False)
         except BanditsError as error:
             return [], [str(error)]
+
+        if self._has_warned and (texts := {text for cell in self.cells for text in cell.assumptions.values()}):
+            agents = dict.fromkeys(cell.agent for cell in self.cells if cell.assumptions)
+            notes = [note for note in notes if not any(text in note for text in texts)]
+            notes.append(f"Note: see the warnings on {join_first_names(list(agents), 'and')}.")
 
         hints = []
         if averaged_log is not self:

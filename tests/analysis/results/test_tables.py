@@ -63,15 +63,14 @@ def test_pivot_table_has_the_means_of_a_sweep(log):
     assert list(by_c.loc[wide, "uniform"]) == [rewards[wide, "uniform"]] * 2
 
 
-def test_pivot_lists_an_unswept_agent_under_the_default_value():
+def test_unswept_agent_adds_no_value_to_a_pivot():
     agents = [agent("ucb1", c=c) for c in (1.0, 5.0)] + [agent("kl_ucb"), agent("uniform")]
 
     table = simulate(STUDY.environments[0], agents, horizon=20, replications=3).pivot("agent.c").droplevel(0)
 
-    assert list(table.columns) == [0.0, 1.0, 5.0]  # kl_ucb has c = 0
-    assert table.loc["kl_ucb"].notna().tolist() == [True, False, False]
-    assert table.loc["ucb1"].notna().tolist() == [False, True, True]
-    assert table.loc["uniform"].notna().all()
+    assert list(table.columns) == [1.0, 5.0]  # kl_ucb has c = 0
+    assert table.nunique(axis=1).to_dict() == {"ucb1": 2, "kl_ucb": 1, "uniform": 1}
+    assert table.notna().all(axis=None)
 
 
 def test_joint_sweep_is_one_row_and_one_curve():

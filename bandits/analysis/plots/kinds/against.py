@@ -13,7 +13,7 @@ from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray
 from ....text.labels import format_values
 from ...results.cells import name_quantities
-from ...results.coordinates import SIZES, make_value_key
+from ...results.coordinates import SIZES, make_value_key, sort_values
 from ...results.families import Families, Point, families, format_sweep_values
 from ...results.tables import environment_notes
 from ...results.views import LogView
@@ -306,13 +306,16 @@ class _Panel:
             panel.set_xticks(range(len(values)), [plain_text(text) for text in format_sweep_values(values)])
             return
 
+        own_values = sort_values(point.value for point in self.points if point.has_position)
+        if self.sweep.kind == "environment" and len(own_values) == 1:
+            values = own_values
         ticks = np.array(values, dtype=np.float64)
         if log_x and (ticks <= 0).any():
             raise BadParameter(f"log x needs positive values, but {self.sweep.parameter} has one that is 0 or less")
         if log_x:
             panel.set_xscale("log")
         positions = np.log(ticks) if log_x else ticks
-        if np.diff(positions).min() >= 0.09 * (positions[-1] - positions[0]):
+        if np.diff(positions).min(initial=np.inf) >= 0.09 * (positions[-1] - positions[0]):
             panel.set_xticks(ticks, [f"{float(text):,.12g}" for text in format_values(values)])
             panel.set_xticks([], minor=True)
 
