@@ -15,15 +15,17 @@ class Nodes:
 
     Args:
         head_cpus: Cores of the head; every other node has one.
+        head_gpus: Logical GPUs of the head.
         environment: Environment variables of the cluster.
     """
 
-    def __init__(self, head_cpus: int = 1, **environment: str) -> None:
+    def __init__(self, head_cpus: int = 1, head_gpus: int = 0, **environment: str) -> None:
         # a short prefix, since paths of sockets are limited
         self._folder = tempfile.TemporaryDirectory(prefix="ray")
         environment = os.environ | QUIET | {"RAY_TMPDIR": self._folder.name} | environment
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
-        self._process = subprocess.Popen([sys.executable, __file__, str(head_cpus)], env=environment, **pipes)
+        command = [sys.executable, __file__, str(head_cpus), str(head_gpus)]
+        self._process = subprocess.Popen(command, env=environment, **pipes)
         self.pid = self._process.pid
         self.address = self._process.stdout.readline().strip()
 
@@ -51,7 +53,7 @@ class Nodes:
         assert self._process.stdout.readline() == f"{command}\n"
 
 
-def serve(head_cpus: int) -> None:
+def serve(head_cpus: int, head_gpus: int) -> None:
     """Start a head node, print the address, and execute one command per line of standard input."""
     from ray.cluster_utils import Cluster
 
@@ -59,9 +61,8 @@ def serve(head_cpus: int) -> None:
 
     leave_out_api_server()
     node_options = {"num_cpus": 1, "object_store_memory": 80 * 2**20, "node_ip_address": "127.0.0.1"}
-    cluster = Cluster(
-        initialize_head=True, head_node_args=node_options | {"include_dashboard": False, "num_cpus": head_cpus}
-    )
+    head_options = {"include_dashboard": False, "num_cpus": head_cpus, "num_gpus": head_gpus}
+    cluster = Cluster(initialize_head=True, head_node_args=node_options | head_options)
     nodes = [cluster.head_node]
     print(cluster.address, flush=True)
 
@@ -76,4 +77,4 @@ def serve(head_cpus: int) -> None:
 
 
 if __name__ == "__main__":
-    serve(int(sys.argv[1]))
+    serve(*map(int, sys.argv[1:]))

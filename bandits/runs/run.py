@@ -25,7 +25,7 @@ from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.processes import exit_if_worker_importing
-from ..scheduler.progress import Progress, bars_on_terminal
+from ..scheduler.progress import Progress, bars_on_terminal, say_or_warn
 from ..scheduler.run_jobs import Failure, JobSource, Outcome, run_jobs, total_timing
 from ..scheduler.settings import Settings
 from ..scheduler.signals import defer_signals, terminate_as_interrupt
@@ -202,7 +202,7 @@ def describe_new_run(
 def say_left_out(plan: ExperimentPlan, progress: Progress) -> None:
     """Name the pairs of a plan that are not played, with the reason."""
     for line in format_skipped_pairs(plan.left_out):
-        progress.say(line)
+        say_or_warn(progress, line)
 
 
 def resume(

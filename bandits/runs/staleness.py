@@ -139,8 +139,8 @@ class StalenessCheck:
 
     def _list_inputs(self, job: Job) -> list[Any]:
         """Return the inputs of each part of a cell; None for a part without a record."""
-        if not self._code.states or not job.user_code:
-            return []
+        if not self._code.states or not job.user_code:  # only a node that differs from the driver lists any
+            return [self._folder.read_part_metadata(part).get("inputs", ()) for part in self._folder.listed(job.key)]
         parts = self._folder.parts(job.key)
         return [self._folder.read_part_metadata(part).get("inputs", self.inputs.get(job.key)) for part in parts]
 

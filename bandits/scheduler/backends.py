@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 
 from ..io.plugins.user_code import user_code
 from ..numerics.compile_clock import Stopwatch, watch_compilation
@@ -100,7 +101,7 @@ def run_tasks(
         ray = None
         if name == "ray":
             ray = RayBackend(workers, settings.ray_address, user_code(), say, queue.stalled)
-            results = ray.run(next_task)
+            results = ray.run(partial(_choose_ray_task, queue, workers, ray) if gpu_share else next_task)
         elif name != "pool" and not isolated:
             results = (_execute_here(task, queue, choose_name) for task in iter(next_task_here, None))
         elif gpus:
@@ -151,6 +152,14 @@ def _describe_backend(backend: str, queue: TaskQueue, workers: int) -> str:
     if queue.guessed or queue.forecast.has_compiled or queue.seconds < workers:
         return f"{backend} backend"
     return f"{backend} backend, about {duration(queue.seconds / workers)}"
+
+
+def _choose_ray_task(queue: TaskQueue, workers: int, ray: RayBackend) -> Task | None:
+    """Hand out GPU tasks first, until one of them waits. Later tasks are then sized by what the earlier ones took."""
+    shares = [task.job.gpus for task, _ in queue.running.values()]
+    taken = sum(share for share in shares if share <= ray.gpus)  # a larger task waits for a node that has room
+    gpu_task = queue.next(workers, None, lambda job: job.gpus > 0) if taken <= ray.gpus else None
+    return gpu_task or queue.next(workers, None, lambda job: not job.gpus)
 
 
 def _assign_gpus(queue: TaskQueue, gpus: Sequence[str], workers: int) -> list[tuple[str, NextTask]]:

@@ -1,12 +1,29 @@
-"""GPU state after a task: uncollected tensors and persistent CUDA errors. Torch is used only if already loaded."""
+"""GPU state after a task: loaded models, uncollected tensors and CUDA errors. Torch is used only if already loaded."""
 
 from __future__ import annotations
 
 import gc
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
+
+_loading_s = 0.0
+
+
+@contextmanager
+def time_loading() -> Iterator[None]:
+    """Count the block as the loading of a model. Such blocks may be nested."""
+    global _loading_s
+    start = time.perf_counter() - _loading_s
+    yield
+    _loading_s = time.perf_counter() - start
+
+
+def get_loading_seconds() -> float:
+    """Return the seconds in which this process has loaded models, which a new process would load again."""
+    return _loading_s
 
 
 @contextmanager

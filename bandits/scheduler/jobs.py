@@ -67,6 +67,11 @@ class Job(ABC):
         return ()
 
     @property
+    def modules(self) -> Sequence[str]:
+        """Names of the modules that define the classes which the job plays, and their bases."""
+        return ()
+
+    @property
     def one_batch(self) -> bool:
         """Whether all replications are best computed together, so that the job needs no profiling to be split."""
         return False
@@ -92,6 +97,10 @@ class Job(ABC):
         Return None if there is no such line.
         """
         return None
+
+    def check_data(self) -> None:
+        """Raise a `BanditsError` if data on this machine lack the digests that the job declares."""
+        return
 
     @abstractmethod
     def prepare(self) -> None:

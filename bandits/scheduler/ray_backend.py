@@ -18,10 +18,13 @@ from typing import cast
 
 from ..errors import BackendLost, UsageError
 from ..io.plugins.files import remove_copies
+from ..io.plugins.inputs import read_state
 from ..io.plugins.user_code import NOTHING, UserCode
+from .nodes import NodeCheck
 from .processes import start_process
 from .ray_address import NoRayHere, need_ray, resolve_auto_address, why_unreachable
-from .ray_relay import RAY_DIED, Delivery, Unfinished, relay, report_gpus
+from .ray_jobs import JobPacker, PackedJob
+from .ray_relay import RAY_DIED, Delivery, GpuCount, Unfinished, relay, report_gpus
 from .ray_relay import leave_out_api_server as leave_out_api_server
 from .tasks import Result, Task
 
@@ -30,9 +33,6 @@ _ENVIRONMENT = {
     "RAY_USAGE_STATS_ENABLED": "0",
     "RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO": "0",
     "RAY_DEDUP_LOGS_SKIP_REGEX": ".",  # remarks on dead workers, which Ray prints among our results
-    # By default a worker is given back after half a second, so after each task. The worker then waits until the other
-    # machines learn that it is free, from an update sent ten times a second.
-    "RAY_worker_lease_timeout_milliseconds": "30000",
     # A node that loses power or network closes no connection. Ray waits for the node's tasks even after declaring
     # the node dead, until a ping fails: by default for five to seven minutes. Ray's servers allow one ping a minute.
     "RAY_grpc_client_keepalive_time_ms": "61000",
@@ -48,8 +48,8 @@ _CORES_AGAIN = "a node has joined the Ray cluster: going on"
 _HEARTBEAT_S = 5.0  # between two checks that the cluster's head is reachable
 _PATIENCE_S = 25.0  # how long the head may be unreachable
 
-# From the relay: a result, a task that needs a file, the number of Ray's cores, or a line for the user.
-_Message = Result | Unfinished | int | str
+# From the relay: a result, a task that needs a file, the number of Ray's cores or GPUs, or a line for the user.
+_Message = Result | Unfinished | int | GpuCount | str
 
 
 class RayBackend:
@@ -65,6 +65,7 @@ class RayBackend:
 
     Attributes:
         cores: The number of cores that Ray has now.
+        gpus: The number of GPUs that Ray has now.
     """
 
     def __init__(
@@ -81,6 +82,7 @@ class RayBackend:
         self._say = say
         self._stalled = stalled or Event()
         self.cores = workers
+        self.gpus = 0.0
 
     def run(self, next_task: Callable[[], Task | None]) -> Generator[Result]:
         """Run tasks and yield their results.
@@ -94,7 +96,9 @@ class RayBackend:
         address = _resolve_address(self._address)
         defaults = _ENVIRONMENT if address else _ENVIRONMENT | _LOCAL_ENVIRONMENT
         environment = defaults | os.environ  # the user's own settings win
-        process, connection = start_process(relay, address, self._workers, self._code, **environment)
+        nodes = NodeCheck(self._code) if address else None
+        setup = nodes.setup if nodes else None
+        process, connection = start_process(relay, address, self._workers, self._code, setup, **environment)
         pipe = _RelayPipe(connection, address)
 
         capacity = running = 0
@@ -108,6 +112,8 @@ class RayBackend:
                     self.cores = message
                     capacity = 2 * max(self._workers, message)  # as many tasks wait as run
                     self._note_stall(address is not None and message == 0)
+                elif isinstance(message, GpuCount):
+                    self.gpus = message.gpus
                 elif isinstance(message, Unfinished):
                     pipe.send_with_file(message)
                 elif message.died and retiring:
@@ -116,12 +122,12 @@ class RayBackend:
                 else:
                     retiring += message.cuda_broken
                     running -= 1
-                    yield message
+                    yield _review(message, nodes) if nodes else message
 
                 while running < capacity and (task := next_task()) is not None:
                     pipe.send(task)
                     running += 1
-                if not running:
+                if capacity and not running:
                     return
         except BackendLost as error:
             process.kill()  # a clean shutdown would hang for a long time
@@ -144,6 +150,19 @@ class RayBackend:
             self._say(_CORES_AGAIN)
 
 
+def _review(result: Result, nodes: NodeCheck) -> Result:
+    """Fail a result, or add warnings, if its node differs from the driver. Name the node in any other failure."""
+    if result.node is None:  # the worker has died
+        return result
+    if cause := nodes.find_failure(result.node):
+        return Result(result.task, None, cause=f"{result.task.what}: {cause}", details=result.details)
+    if result.cause is not None:
+        return replace(result, cause=f"{result.cause} (on the node {result.node.node})")
+    if result.data is not None and (warnings := nodes.list_warnings(result.node)):
+        return replace(result, facts={**result.facts, "warnings": [*result.facts.get("warnings", ()), *warnings]})
+    return result
+
+
 class _RelayPipe:
     """The driver's end of the pipe to the relay.
 
@@ -158,9 +177,12 @@ class _RelayPipe:
         self._checked_at = time.monotonic()
         self._unreachable_since: float | None = None
         self._delivered: set[str] = set()  # keys of the files that the relay has
+        self._jobs = JobPacker(self.send)
 
-    def send(self, message: Task | Delivery) -> None:
-        """Hand a task or a file to the relay."""
+    def send(self, message: Task | PackedJob | Delivery) -> None:
+        """Hand a task, a job or a file to the relay."""
+        if isinstance(message, Task):
+            message = self._jobs.pack(message)
         with suppress(OSError):  # the relay is dead, as `receive` will find
             self._connection.send(message)
 
@@ -168,7 +190,8 @@ class _RelayPipe:
         """Send the file that a task needs, and then resend the task. Each file is read once in a run."""
         key = unfinished.request.key
         if key not in self._delivered:
-            self.send(Delivery(key, unfinished.request.read()))
+            state = read_state("file", os.path.expanduser(unfinished.request.path))  # noqa: PTH111 - Path may raise
+            self.send(Delivery(key, unfinished.request.read(), state))
             self._delivered.add(key)
         self.send(unfinished.task)
 
@@ -178,6 +201,7 @@ class _RelayPipe:
         Raises:
             BackendLost: The relay has ended, or the head of the cluster is gone.
         """
+        self._jobs.drop_idle_jobs()
         self._check_head()  # also while results arrive: workers play on for a while without a head
         while not self._connection.poll(_HEARTBEAT_S):
             self._check_head()
@@ -190,6 +214,8 @@ class _RelayPipe:
             raise BackendLost(RAY_DIED) from error
         if isinstance(message, Exception):
             raise message
+        if isinstance(message, Result | Unfinished):
+            return replace(message, task=self._jobs.unpack(message.task))
         return message
 
     def _check_head(self) -> None:

@@ -2,13 +2,14 @@
 
 Log rows are sent beside their result, not pickled inside it: a node gets its next task only when Ray has stored the
 rows, so every extra copy keeps the node idle. Input files (`bandits.io.store.driver_files`) go into Ray's object store,
-one object for each content. Each node fetches a file from there once, even a node that joins late.
+one object for each content. Each node fetches a file from there once, even a node that joins late. So do large jobs.
 """
 
 from __future__ import annotations
 
 import hashlib
 import os
+import pickle
 import re
 import shutil
 import signal
@@ -20,13 +21,13 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 from importlib import import_module
 from multiprocessing.connection import Connection
 from pathlib import Path
 from pickle import PickleBuffer
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple, cast
 
 import numpy as np
 
@@ -36,7 +37,10 @@ from ..io.plugins.user_code import UserCode
 from ..io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
 from ..version import __version__
 from .assigned_gpus import keep_visible_gpus
+from .gpu_state import get_loading_seconds
+from .nodes import DriverSetup, Node
 from .ray_address import NoRayHere, use_token
+from .ray_jobs import JobHandle, PackedJob
 from .tasks import Result, Task
 from .worker import execute_in_time
 
@@ -44,7 +48,10 @@ RAY_DIED = "Ray has died, and its running tasks are lost"
 _POLL_S = 1.0  # between two checks of the size of the cluster
 _MAX_MISSES = 10  # missing files that a job may request; reading its own temporary files would never end
 _REPLY_S = 1.0  # time for a worker with broken CUDA to send its result before exiting
+_INLINE_BYTES = 50_000  # a smaller job is cheaper to send with each task than to fetch from the object store
+_HANDOVER_S = 1.0  # that Ray takes to end one worker and lease the next
 
+_import_s = time.process_time()  # in a worker: the cost of starting Python and Ray, and of importing this module
 _cuda_broken = threading.Event()  # in a worker: CUDA is broken
 
 
@@ -58,13 +65,20 @@ class Unfinished:
 
 @dataclass(frozen=True)
 class Delivery:
-    """The driver's answer to the `FileRequest` with this key; ``content`` is None if the driver has no such file."""
+    """The driver's answer to the `FileRequest` with this key: the file's content and `Input.state`, or None."""
 
     key: str
     content: bytes | None
+    state: str | None = None
 
 
-def relay(connection: Connection, address: str | None, workers: int, code: UserCode) -> None:
+class GpuCount(NamedTuple):
+    """The number of GPUs that Ray has now."""
+
+    gpus: float
+
+
+def relay(connection: Connection, address: str | None, workers: int, code: UserCode, setup: DriverSetup | None) -> None:
     """Connect to Ray, and serve the driver until it closes the connection.
 
     Args:
@@ -72,6 +86,7 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
         address: Address of a cluster; None starts a Ray on this machine.
         workers: CPUs of a local Ray.
         code: User code that each worker must load.
+        setup: The driver's setup, with which the nodes of a cluster are compared; None for a local Ray.
     """
     ray = import_module("ray")
     outbox = _Outbox(connection)
@@ -81,7 +96,7 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
     try:
         session_folder = _connect_to_ray(ray, address, workers)
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver handles this signal by closing the connection
-        dispatcher = _Dispatcher(ray, outbox, code, on_cluster=address is not None)
+        dispatcher = _Dispatcher(ray, outbox, code, setup)
         while True:
             dispatcher.watch_resources()
             if not connection.poll(_POLL_S):
@@ -89,6 +104,8 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
             message = connection.recv()
             if isinstance(message, Delivery):
                 dispatcher.files.put(message)
+            elif isinstance(message, PackedJob):
+                dispatcher.store_job(message)
             else:
                 dispatcher.submit(message)
     except UsageError as error:
@@ -143,9 +160,13 @@ class _SharedFiles:
 
     Args:
         put: Stores an object in Ray, and returns its reference.
+
+    Attributes:
+        states: The `Delivery.state` of each file, by key.
     """
 
     def __init__(self, put: Callable[[Any], Any]) -> None:
+        self.states: dict[str, str | None] = {}
         self._put = put
         self._by_hash: dict[bytes, Any] = {}
         self._by_key: dict[str, Any] = {}  # None for a file that the driver lacks
@@ -153,6 +174,7 @@ class _SharedFiles:
 
     def put(self, delivery: Delivery) -> None:
         """Store a file, unless another with the same content is there."""
+        self.states[delivery.key] = delivery.state
         if delivery.content is None:
             self._by_key[delivery.key] = None
             return
@@ -178,22 +200,25 @@ class _Dispatcher:
         ray: The module, connected.
         outbox: Messages to the driver.
         code: User code that each worker must load.
-        on_cluster: Whether Ray was running before. Nodes may then come and go, and lack the driver's files.
+        setup: The driver's setup if Ray was running before. Nodes may then come and go, and differ from the driver.
     """
 
-    def __init__(self, ray: ModuleType, outbox: _Outbox, code: UserCode, *, on_cluster: bool) -> None:
+    def __init__(self, ray: ModuleType, outbox: _Outbox, code: UserCode, setup: DriverSetup | None) -> None:
         self._ray = ray
         self._outbox = outbox
-        self._on_cluster = on_cluster
-        self._code = ray.put(code) if code else code  # may be large; empty code is not worth a fetch in each task
+        self._on_cluster = setup is not None
+        self._context = (code, setup)
+        if code or setup:  # may be large; nothing is not worth a fetch in each task
+            self._context = ray.put(self._context)
+        self._jobs: dict[int, Any] = {}  # pickled, or references to such, by number
         self.files = _SharedFiles(ray.put)
 
         # A worker outlives its task, so that models are loaded once. Each state of the user's code gets separate
         # workers, because a reused worker would keep the modules of the earlier code.
         runtime = {"env_vars": {"BANDITS_USER_CODE": code.state}} if code.state else None
-        remote = partial(ray.remote, max_retries=0, runtime_env=runtime)  # the task queue retries
-        self._in_reused_worker = remote(max_calls=0)(execute_on_node)
-        self._in_new_worker = remote(max_calls=1)(execute_on_node)
+        remote = partial(ray.remote, num_cpus=1.0, max_retries=0, runtime_env=runtime)  # the task queue retries
+        self._in_reused_worker = cache(lambda gpus: remote(num_gpus=gpus, max_calls=0)(execute_on_node))
+        self._in_new_worker = cache(lambda gpus: remote(num_gpus=gpus, max_calls=1)(execute_in_new_worker))
 
         self._resources: Mapping[str, float] = {}
         self._polled_at = -_POLL_S
@@ -201,18 +226,28 @@ class _Dispatcher:
         self._lacking_gpus: set[float] = set()  # requests that the user was told about
 
     def watch_resources(self) -> None:
-        """Tell the driver how many cores Ray has, at first and after each change."""
+        """Tell the driver how many GPUs and cores Ray has, at first and after each change."""
         if time.monotonic() - self._polled_at < _POLL_S:
             return
+        earlier_gpus = self._resources.get("GPU", 0.0)
         self._resources = self._ray.cluster_resources()
         self._polled_at = time.monotonic()
+        if (gpus := self._resources.get("GPU", 0.0)) != earlier_gpus:
+            self._outbox.send(GpuCount(gpus))
         cores = int(self._resources.get("CPU", 0))
         if cores != self._cores:
             self._cores = cores
             self._outbox.send(cores)
 
+    def store_job(self, job: PackedJob) -> None:
+        """Keep a job for its tasks, or drop the job."""
+        if job.data is None:
+            del self._jobs[job.number]
+        else:
+            self._jobs[job.number] = job.data if len(job.data) < _INLINE_BYTES else self._ray.put(job.data)
+
     def submit(self, task: Task) -> None:
-        """Hand a task to Ray, with the files that its job is known to read.
+        """Hand a task with a `JobHandle` to Ray, with its job and the files that its job is known to read.
 
         Raises:
             UsageError: The task needs more GPUs than this machine has.
@@ -229,10 +264,10 @@ class _Dispatcher:
         function = self._in_reused_worker if keeps_worker else self._in_new_worker
 
         files = self.files.get_references(task)
-        keys = tuple(files) if self._on_cluster else None
+        states = {key: self.files.states[key] for key in files}
+        job = self._jobs[cast(JobHandle, task.job).number]
         # Each file is a separate argument, so Ray brings the file to the node before the task takes a core.
-        arguments = task, self._code, __version__, keys, *files.values()
-        reference = function.options(num_cpus=1.0, num_gpus=gpus).remote(*arguments)
+        reference = function(gpus).remote(task, self._context, __version__, job, states, *files.values())
         reference.future().add_done_callback(partial(self._report, task, time.monotonic()))
 
     def _report(self, task: Task, submitted_at: float, future: Any) -> None:
@@ -246,16 +281,37 @@ class _Dispatcher:
         self._outbox.send(reply, rows)
 
 
+_Reply = tuple[Result | Unfinished | BackendLost, PickleBuffer | None]
+
+
+def execute_in_new_worker(*arguments: Any) -> _Reply:
+    """Call `execute_on_node` in a worker that ends afterwards, and report what each such task must repeat."""
+    start = time.perf_counter()
+    loaded_s = get_loading_seconds()
+    reply, rows = execute_on_node(*arguments)
+    if isinstance(reply, Result):
+        seconds = max(reply.seconds - (get_loading_seconds() - loaded_s), 0.0)
+        overhead = max(time.perf_counter() - start - seconds - reply.compile_seconds, 0.0)
+        reply = replace(reply, seconds=seconds, start_seconds=_HANDOVER_S + _import_s + overhead)
+    return reply, rows
+
+
 def execute_on_node(
-    task: Task, code: UserCode, version: str, keys: tuple[str, ...] | None = None, *contents: Any
-) -> tuple[Result | Unfinished | BackendLost, PickleBuffer | None]:
+    task: Task,
+    context: tuple[UserCode, DriverSetup | None],
+    version: str,
+    packed_job: bytes,
+    states: Mapping[str, str | None],
+    *contents: Any,
+) -> _Reply:
     """Run a task in a worker of Ray.
 
     Args:
-        task: The task.
-        code: User code to load first.
+        task: The task, with a `JobHandle`.
+        context: User code to load first, and the driver's setup; None if the worker shares the driver's disk.
         version: The driver's version of bandits. A node with another version refuses the task: results could differ.
-        keys: Keys of the files that come with the task; None if the worker shares the driver's disk.
+        packed_job: The `PackedJob.data` of the task's job.
+        states: The states of the files that come with the task, by key.
         contents: A buffer for each key; None for a file that the driver lacks.
 
     Returns:
@@ -270,22 +326,27 @@ def execute_on_node(
     if task.job.gpus:
         keep_visible_gpus()  # Ray has set them for this task
 
-    files = None
-    if keys is not None:
+    code, setup = context
+    job, fingerprint = pickle.loads(packed_job)
+    files = node = None
+    if setup is not None:
         misses = sum(content is None for content in contents)
-        files = DriverFiles(dict(zip(keys, contents, strict=True)), may_ask=misses < _MAX_MISSES)
+        files = DriverFiles(dict(zip(states, contents, strict=True)), misses < _MAX_MISSES, states)
+        node = Node(setup, fingerprint)
     try:
         with reading_from(files):
-            result: Result = execute_in_time(task, code)
+            result: Result = execute_in_time(replace(task, job=job, node=node), code)
     except FileNeeded as needed:
         return Unfinished(task, needed.request), None
 
+    result = replace(result, task=task)
     if result.cuda_broken:
         _retire_worker()
     if result.data is not None:
         return replace(result, data=b""), PickleBuffer(result.data)
     if files is not None and "FileNotFoundError" in (result.cause or ""):
-        remedy = f"files that your own code opens are not sent to a cluster: put it on {socket.gethostname()}, too"
+        remedy = "files that your own code opens are not sent to a cluster: put it at the same path on every node, "
+        remedy += "or read it with bandits.io.tables.files.content_of"
         result = replace(result, cause=f"{result.cause}; {remedy}")
     return result, None
 

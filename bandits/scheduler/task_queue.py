@@ -9,6 +9,7 @@ first. Results never depend on how the work is split, placed or ordered.
 from __future__ import annotations
 
 import logging
+import math
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
@@ -25,6 +26,8 @@ _log = logging.getLogger(__name__)
 TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/speed/cluster_overhead.py
 _LONG_TASK = 4  # times `TASK_SECONDS`: how long a task may take, if that saves splitting a batch
 _AMPLE = 4  # times `Estimate.least`: the fixed cost of a batch is negligible in a task of this size
+_START_SHARE = 0.1  # of the time of a task that starts its own process
+_MAX_KEPT_BYTES = 2**28  # of the tensors and files of such a task, if it could be shorter
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
 SHORT_SECONDS = 0.25  # no task is cut shorter, so a job that takes less needs no measurement
 LOOKAHEAD = 200  # jobs that are looked at for the next task, so that thousands of others cost nothing
@@ -46,6 +49,8 @@ class _Backlog:
         estimate: Predicted cost of a replication; None until the job is profiled.
         running: Number of the job's tasks in progress.
         has_succeeded: Whether a task of the job has succeeded.
+        start_seconds: The latest `Result.start_seconds`.
+        kept_bytes: Bytes of tensors and files for each replication of the latest task.
     """
 
     job: Job
@@ -53,6 +58,8 @@ class _Backlog:
     estimate: Estimate | None = None
     running: int = 0
     has_succeeded: bool = False
+    start_seconds: float = 0.0
+    kept_bytes: float = 0.0
 
     @property
     def seconds(self) -> float:
@@ -273,6 +280,9 @@ class TaskQueue:
         target = choose_task_seconds(self.seconds, workers)
         first, count = backlog.ranges.pop(0)
         estimate = keep_batches_wide(backlog.estimate, workers)
+        if (least := self._count_worth_starting(backlog)) > 1:
+            estimate = replace(estimate, least=max(estimate.least, least))
+            target = max(target, (least + 0.5) * estimate.seconds)
         task = next(split_into_tasks(backlog.job, first, count, estimate, target))
         if task.count < count:
             backlog.ranges.insert(0, (first + task.count, count - task.count))
@@ -281,6 +291,23 @@ class TaskQueue:
         if not backlog.estimate.measured:  # a guess is no ground for ending a task
             return replace(task, limit=self._time_limit)
         return replace(task, limit=self._choose_time_limit(backlog.estimate.seconds * task.count))
+
+    def _count_worth_starting(self, backlog: _Backlog) -> int:
+        """Return the replications for which a new process is worth its start, as a GPU task on Ray needs one.
+
+        The result is 0 until the time of a replication is known, and for user code, the size of its files.
+        """
+        estimate = backlog.estimate
+        if estimate is None or not estimate.measured or not backlog.start_seconds:
+            return 0
+        if not (backlog.has_succeeded or backlog.job.built_in):
+            return 0
+
+        wanted = backlog.start_seconds * (1 / _START_SHARE - 1) / estimate.seconds
+        allowed = _MAX_KEPT_BYTES / max(backlog.kept_bytes, 1.0)
+        if self._time_limit is not None:  # a task can be twice as long as wanted, and predictions err
+            allowed = min(allowed, (self._time_limit - backlog.start_seconds) / (4 * estimate.seconds))
+        return min(math.ceil(wanted / estimate.grain), int(allowed / estimate.grain)) * estimate.grain
 
     def _choose_time_limit(self, seconds: float) -> float:
         """Return the time limit of a task that is predicted to take ``seconds``."""
@@ -308,6 +335,7 @@ class TaskQueue:
             result = replace(result, cause=cause)
 
         backlog.running -= 1
+        backlog.start_seconds = result.start_seconds
         if result.estimate is not None:
             backlog.estimate = result.estimate
             self._is_cache_cold = result.compile_seconds > 0 or bool(self.compiling)
@@ -338,6 +366,7 @@ class TaskQueue:
     def _record_success(self, backlog: _Backlog, result: Result) -> None:
         """Update a job's estimate from a finished task, and remove the job after its last task."""
         backlog.has_succeeded = True
+        backlog.kept_bytes = len(result.tensors or b"") / result.task.count
         self._update_short_kinds(backlog.job, result.seconds / result.task.count)
         if backlog.estimate is None:
             self._unprofiled_s.append(result.seconds)

@@ -16,6 +16,7 @@ from ..io.store.parts import encode, identify_part
 from ..numerics.compile_clock import Stopwatch, exclude_compilation, watch_compilation
 from .gpu_state import cuda_is_broken, garbage_freed, suggest_memory_remedy
 from .jobs import Estimate, Job, Output
+from .nodes import Node, NodeRecord, make_record
 
 _prepared: set[str] = set()  # kinds of jobs that this process has prepared
 
@@ -27,6 +28,7 @@ class Task:
     Attributes:
         measure: Whether to estimate the cost of the replications instead of playing.
         limit: Seconds after which the task's worker is killed; None for no limit.
+        node: On a cluster's node, lists the task's inputs for the driver; None elsewhere.
     """
 
     job: Job
@@ -34,6 +36,7 @@ class Task:
     count: int
     measure: bool = False
     limit: float | None = None
+    node: Node | None = None
 
     @property
     def key(self) -> tuple[str, int, int, bool]:
@@ -50,6 +53,8 @@ class Task:
         compiling = Stopwatch(time.perf_counter)
         with watch_compilation(compiling.switch), garbage_freed() if self.job.gpus else nullcontext():
             result = self._attempt(code)
+        if self.node is not None and result.node is None:
+            result = replace(result, node=make_record(self.node.list_inputs(self.job, has_played=False)))
         # Also after a success: CUDA reports errors late, and a measurement ignores them.
         cuda_broken = bool(self.job.gpus) and cuda_is_broken()
         return replace(result, cuda_broken=cuda_broken, compile_seconds=compiling.seconds)
@@ -66,6 +71,8 @@ class Task:
             code.load()
             if recorder := get_recorder():
                 recorder.begin_cell(self.job.user_code, self.job.user_parameters)
+            if self.node is not None:
+                self.node.check_data(self.job)
         except BanditsError as error:
             return self._build_failure(f"{self.what}: {error}")
 
@@ -99,11 +106,14 @@ class Task:
         if self.job.gpus:
             metadata["gpus"] = self.job.gpus  # a replay needs the same share of a GPU
         recorder = get_recorder()
-        if recorder and self.job.user_code:
+        node_inputs = self.node.list_inputs(self.job) if self.node else {}
+        if node_inputs:
+            metadata["inputs"] = list(node_inputs)
+        elif recorder and self.job.user_code:
             metadata["inputs"] = recorder.list_inputs()
         data = encode(output.rows, metadata | part)
         tensors = None if output.tensors is None else encode(output.tensors, part)
-        return Result(self, data, tensors=tensors, facts=output.facts)
+        return Result(self, data, tensors=tensors, facts=output.facts, node=self.node and make_record(node_inputs))
 
     def _build_failure(self, cause: str) -> Result:
         remedy = suggest_memory_remedy(self.job.gpus)
@@ -128,6 +138,8 @@ class Result:
         died: Whether the worker died, in which case a retry may succeed.
         cuda_broken: Whether CUDA is now broken in the worker, which must then get no further task.
         compile_seconds: Wall seconds in which the worker compiled.
+        start_seconds: For a task that gets a process of its own, the seconds to start that process and load models.
+        node: The cluster's node that has run the task, with the task's inputs; None elsewhere.
     """
 
     task: Task
@@ -141,3 +153,5 @@ class Result:
     died: bool = False
     cuda_broken: bool = False
     compile_seconds: float = 0.0
+    start_seconds: float = 0.0
+    node: NodeRecord | None = None

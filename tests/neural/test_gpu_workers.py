@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import pickle
 import sys
 import threading
 from functools import partial
@@ -77,7 +78,9 @@ def test_ray_worker_with_broken_cuda_returns_result_and_exits(stand_in, monkeypa
     monkeypatch.setattr(ray_relay, "_cuda_broken", threading.Event())
     monkeypatch.setattr(ray_relay, "threading", mock.Mock())  # for its timer
     monkeypatch.setattr(ray_relay, "os", mock.Mock(_exit=sys.exit))
-    execute = partial(ray_relay.execute_on_node, code=NOTHING, version=__version__)
+
+    def execute(task):
+        return ray_relay.execute_on_node(task, (NOTHING, None), __version__, pickle.dumps((task.job, None)), {})
 
     result, _ = execute(Task(Probe("guilty", 1.0, bad_index=True), 0, 1))
 

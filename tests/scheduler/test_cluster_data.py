@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import pickle
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -15,11 +16,14 @@ from bandits import Experiment, agent, environment, load, load_plugin, simulate
 from bandits.errors import BadParameter
 from bandits.io.plugins.user_code import NOTHING
 from bandits.io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
+from bandits.io.store.run_folder import RunFolder
 from bandits.io.tables.files import content_of
 from bandits.runs import resume, start, verify
 from bandits.scheduler import ray_backend, ray_relay
+from bandits.scheduler.nodes import DriverSetup
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
+from bandits.scheduler.tasks import Task
 from bandits.version import __version__
 
 pytestmark = pytest.mark.slow
@@ -112,6 +116,7 @@ def test_run_waits_for_a_node_and_sends_every_kind_of_file(tmp_path, monkeypatch
         assert resume(run.place, settings, replications=4).failures == []
 
     assert sum("waiting for a node" in line for line in progress.lines) == 1
+    assert not [note for note in RunFolder(run.place).read_record().notes if "node" in note]
     assert any("going on" in line for line in progress.lines)
 
     expected = simulate(environments, agent("uniform"), replications=4, **size)
@@ -159,26 +164,20 @@ def test_file_missing_on_the_driver_is_read_on_the_node(tmp_path):
         assert content_of(str(path)) == b"of the node"
 
 
-def test_requests_for_temporary_files_of_a_job_terminate(tmp_path):
-    keys: list[str] = []
+def test_requests_for_temporary_files_of_a_job_terminate(tmp_path, monkeypatch):
+    states: dict[str, None] = {}
 
-    def execute(code):
-        path = tmp_path / f"temporary-{len(keys)}"
+    def execute(task, code):
+        path = tmp_path / f"temporary-{len(states)}"
         path.write_text("made by the task")
         return ray_relay.Result(task, None, cause=content_of(str(path)).decode())
 
-    task = Mock(limit=None, execute=execute)
+    monkeypatch.setattr(ray_relay, "execute_in_time", execute)
+    arguments = Task(Mock(gpus=0), 0, 1), (NOTHING, DriverSetup(tmp_path, {})), __version__, pickle.dumps((None, None))
     for _ in range(100):
-        result, _ = ray_relay.execute_on_node(task, NOTHING, __version__, tuple(keys), *[None] * len(keys))
+        result, _ = ray_relay.execute_on_node(*arguments, states, *[None] * len(states))
         if not isinstance(result, ray_relay.Unfinished):
             break
-        keys.append(result.request.key)
+        states[result.request.key] = None
 
     assert result.cause == "made by the task"
-
-
-def test_missing_file_of_user_code_gets_a_cluster_hint():
-    failed = ray_relay.Result(None, None, cause="FileNotFoundError: means.npy")
-    result, _ = ray_relay.execute_on_node(Mock(limit=None, execute=lambda code: failed), NOTHING, __version__, ())
-
-    assert "not sent to a cluster" in result.cause

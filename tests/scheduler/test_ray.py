@@ -66,6 +66,18 @@ def test_unreachable_auto_address_is_refused_before_the_run(bandits, port, monke
     assert not (tmp_path / "run").exists()
 
 
+@pytest.mark.parametrize("is_auto", [False, True])
+def test_ray_client_is_refused_before_the_run(bandits, port, monkeypatch, tmp_path, is_auto):
+    port.listen()
+    monkeypatch.setenv("RAY_ADDRESS", address := f"ray://{port.address}")
+
+    refused = bandits("run", "quickstart", "--ray-address", "auto" if is_auto else address, "--out", "run")
+
+    assert (refused.code, refused.err.count("\n")) == (2, 1)
+    assert "Ray Client is not supported" in refused.err
+    assert not (tmp_path / "run").exists()
+
+
 def test_auto_address_is_read_from_the_file_of_ray_start(port, monkeypatch, tmp_path):
     monkeypatch.delenv("RAY_ADDRESS", raising=False)
     monkeypatch.setenv("RAY_TMPDIR", str(tmp_path))
@@ -136,7 +148,7 @@ def test_run_ends_when_the_cluster_stops_listening(port, monkeypatch):
     monkeypatch.setattr(ray_backend, "_PATIENCE_S", 0.1)
 
     with pytest.raises(BackendLost):
-        list(RayBackend(1, f"ray://{port.address}").run(lambda: "a task"))
+        list(RayBackend(1, port.address).run(lambda: "a task"))
     assert relay.recv() == "a task"
 
 
@@ -233,7 +245,7 @@ ModuleNotFoundError: No module named 'bandits.scheduler'"""
 
 def test_node_with_another_version_is_refused():
     """Another version could give other numbers unnoticed."""
-    lost, _ = ray_relay.execute_on_node("a task", ray_backend.NOTHING, "0.0.1")
+    lost, _ = ray_relay.execute_on_node("a task", (ray_backend.NOTHING, None), "0.0.1", b"", {})
 
     assert isinstance(lost, BackendLost)
     assert __version__ in str(lost)

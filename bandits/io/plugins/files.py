@@ -1,7 +1,8 @@
 """Plug-in files: Python that registers agents, environments or experiments, named with ``--plugin`` or `load_plugin`.
 
 A plug-in runs once, and again after each edit of the file or its local imports. The text of these files is kept in
-memory, so that a worker without our disk can load the plug-in, too.
+memory, so that a worker without our disk can load the plug-in, too. Such a worker runs temporary copies, whose
+``__file__`` names the original, so that paths beside a source mean the same on every machine.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ import traceback
 from collections.abc import Sequence
 from contextlib import redirect_stdout, suppress
 from dataclasses import dataclass
+from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from types import ModuleType
 
@@ -40,9 +42,11 @@ class Plugin:
 
     Attributes:
         sources: The file itself first, then the modules.
+        loaded_as: The name of the module, if the file had to run before all of its imports were found.
     """
 
     sources: tuple[Source, ...]
+    loaded_as: str = ""
 
     @property
     def path(self) -> str:
@@ -52,6 +56,8 @@ class Plugin:
     @property
     def module(self) -> str:
         """Name of the plug-in's module, which changes with every edit."""
+        if self.loaded_as:
+            return self.loaded_as
         path_hash = hashlib.sha256(self.path.encode()).hexdigest()[:8]
         content_hash = hashlib.sha256("".join(source.sha256 for source in self.sources).encode()).hexdigest()[:12]
         return re.sub(r"\W", "_", f"{PLUGIN_MODULE}{Path(self.path).stem}_{path_hash}_{content_hash}")
@@ -59,6 +65,7 @@ class Plugin:
 
 _plugins: dict[str, Plugin] = {}  # by path: an edited file replaces its former text
 _imported_texts: dict[str, bytes] = {}  # local modules by path, as they were last imported
+_originals: dict[str, str] = {}  # paths of sources, by the path of their temporary copy
 
 
 def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
@@ -84,6 +91,7 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
         >>> agent("my_greedy").built_in
         False
     """
+    is_snapshot = isinstance(plugin, Plugin)
     if not isinstance(plugin, Plugin):
         plugin = _read_plugin(Path(plugin))
     name = plugin.module
@@ -96,6 +104,7 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
         raise PluginError(f"{plugin.path} is not a Python file: a plug-in ends in .py")
 
     _unload_edited_modules(plugin)
+    spec.origin = plugin.path
     module = importlib.util.module_from_spec(spec)
     sys.modules[name] = module
     try:
@@ -108,6 +117,8 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
         cause = _describe_load_error(error, plugin.path)
         raise PluginError(f"the plug-in {plugin.path} failed to load: {cause}") from error
 
+    if not is_snapshot:
+        plugin = _add_late_imports(plugin)
     _plugins[plugin.path] = plugin
     _log.info("loaded the plug-in %s, with %d local modules", plugin.path, len(plugin.sources) - 1)
     return module
@@ -123,9 +134,22 @@ def _read_plugin(path: Path) -> Plugin:
     _add_to_path(file.parent)  # a plug-in may import files from its own folder
     importlib.invalidate_caches()  # some files may be new
     try:
-        return Plugin(read_local_sources(file))
+        sources = read_local_sources(file)
     except OSError as error:
         raise PluginError(f"cannot read the plug-in {path}: {error.strerror or error}") from error
+    loaded = _plugins.get(str(file))
+    return loaded if loaded is not None and loaded.sources == sources else Plugin(sources)
+
+
+def _add_late_imports(plugin: Plugin) -> Plugin:
+    """Add the modules from folders that the plug-in has put on ``sys.path`` while it ran, such as ``../src``."""
+    known = {source.path: source for source in plugin.sources}
+    with suppress(OSError, PluginError):
+        sources = tuple(known.get(source.path, source) for source in read_local_sources(Path(plugin.path)))
+        if sources != plugin.sources:
+            _imported_texts.update({source.path: source.text for source in sources})
+            return Plugin(sources, plugin.module)
+    return plugin
 
 
 def _add_to_path(folder: str | Path) -> None:
@@ -149,8 +173,31 @@ def make_importable(sources: Sequence[Source]) -> Path | None:
         copy = folder / source.name
         copy.parent.mkdir(parents=True, exist_ok=True)
         copy.write_bytes(source.text)
-    sys.path.insert(0, str(folder))
+        _originals[str(copy)] = source.path
+    sys.path.insert(0, str(folder))  # for processes that the user's code starts
+    sys.meta_path.insert(0, _CopyFinder(folder, {source.module.partition(".")[0] for source in sources}))
     return folder
+
+
+def get_original(path: str) -> str:
+    """Return the path of the source for a temporary copy; any other path stays as it is."""
+    return _originals.get(path, path)
+
+
+@dataclass
+class _CopyFinder:
+    """Imports ``packages`` from their copies in ``folder``, even if a plug-in puts older files on ``sys.path``."""
+
+    folder: Path
+    packages: set[str]
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        if name.partition(".")[0] not in self.packages:
+            return None
+        spec = PathFinder.find_spec(name, [str(self.folder.joinpath(*name.split(".")[:-1]))])
+        if spec is not None and spec.origin is not None and spec.origin.endswith(".py"):
+            spec.origin = get_original(spec.origin)
+        return spec
 
 
 def make_copy_folder() -> Path:
@@ -191,7 +238,8 @@ def _unload_edited_modules(plugin: Plugin) -> None:
 
 def _describe_load_error(error: BaseException, path: str) -> str:
     """Return an error's type and message in one line, with the last line of the plug-in that was running."""
-    lines = [line for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_code.co_filename == path]
+    frames = traceback.walk_tb(error.__traceback__)
+    lines = [line for frame, line in frames if get_original(frame.f_code.co_filename) == path]
     if not lines:
         return in_one_line(error)
     return f"{in_one_line(error)} (line {lines[-1]})"

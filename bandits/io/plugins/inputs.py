@@ -6,18 +6,29 @@ Each log part lists the inputs that `bandits.io.plugins.recorder` has found, eac
 from __future__ import annotations
 
 import hashlib
+import importlib.metadata
 import importlib.util
 import os
+import re
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from .sources import hash_file
+from .sources import hash_file, locate_module
 
 _LARGE_FILE_BYTES = 2**28  # larger files are identified by size and time, which spares workers a second read
 _LARGE_PACKAGE_FILES = 200  # larger packages are identified by file sizes, which tell releases apart
 _HASH_DIGITS = 16
+_SAMPLES = 32  # blocks of a large file, and files of a large folder, that are compared between machines
+_SAMPLE_BYTES = 2**14
+_MACHINE_VARIABLES = re.compile(
+    r"(SLURM|PBS|LSB|SGE|RAY|KUBERNETES|SSH|XDG|CONDA|CUDA|NVIDIA|NCCL|LC)_.*|.*(SCRATCH|TMPDIR).*"
+    r"|.*_(HOME|CACHE|CACHE_DIR|NUM_THREADS)|HOME|USER|LOGNAME|HOST|HOSTNAME|TMP|TEMP|PWD|OLDPWD|SHELL|SHLVL|TERM|LANG"
+    r"|_|PATH|PYTHONPATH|LD_LIBRARY_PATH|VIRTUAL_ENV"
+)
+
+PATH_KINDS = ("file", "twin", "listing", "folder")
 
 
 class Input(NamedTuple):
@@ -26,7 +37,8 @@ class Input(NamedTuple):
     Attributes:
         kind: "file", "variable" or "package"; "listing" for the names in a folder; "folder" for the files in a folder;
             or "twin" for a file recorded again by its relative path, so that a copied project checks its own copy.
-        name: The path as given by the code, or the name of the variable or package.
+            A cluster's node adds each "module", and the "version" of each library, that is not the driver's.
+        name: The path as given by the code, or the name of the variable, package or module.
         state: Hash of the content; None if the input did not exist.
     """
 
@@ -54,13 +66,41 @@ def read_state(kind: str, name: str) -> str | None:
     with suppress(OSError, ValueError, ImportError):
         if kind == "package":
             return hash_value(_describe_package(name))
+        if kind == "version":
+            return hash_value(importlib.metadata.version(name))
+        if kind == "module":
+            file = locate_module(name)
+            return hash_value(hash_file(file)) if file.suffix == ".py" else None  # each machine may compile its own
         if kind in ("file", "twin"):
             return hash_value(_describe_file(Path(name)))
-        paths = sorted(path for path in Path(name).iterdir() if not path.name.startswith((".", "__pycache__")))
+        paths = _list_folder(Path(name))
         if kind == "listing":
             return hash_value([path.name for path in paths])
         return hash_value([(path.name, read_stamp(path)) for path in paths if path.is_file()])
     return None
+
+
+def has_stamp(kind: str, path: Path) -> bool:
+    """Return whether the state of an input holds times of modification, which a copy need not keep."""
+    stamp = read_stamp(path) if kind in ("file", "twin") else None
+    return kind == "folder" or (stamp is not None and stamp[0] >= _LARGE_FILE_BYTES)
+
+
+def read_portable_state(kind: str, name: str) -> str | None:
+    """Return a state that is the same for a copy on another machine: sizes and samples take the place of times."""
+    path = Path(name)
+    if not has_stamp(kind, path):
+        return read_state(kind, name)
+    with suppress(OSError):
+        files = list(filter(Path.is_file, _list_folder(path))) if kind == "folder" else [path]
+        samples = [_sample_file(file) for file in files[:: len(files) // _SAMPLES + 1]]
+        return hash_value([[(file.name, file.stat().st_size) for file in files], samples])
+    return None
+
+
+def describes_machine(variable: str) -> bool:
+    """Return whether an environment variable rightly differs between machines or jobs, as HOME and SLURM_JOB_ID do."""
+    return _MACHINE_VARIABLES.fullmatch(variable) is not None
 
 
 def find_change(inputs: Iterable[Sequence[str]], read: Callable[[str, str], str | None] = read_state) -> Change | None:
@@ -71,9 +111,9 @@ def find_change(inputs: Iterable[Sequence[str]], read: Callable[[str, str], str 
         if current == recorded or (kind == "twin" and current is None):
             continue
         if kind == "variable":
-            changes.append(Change(f"${name} changed", is_new_data=current is not None))
+            changes.append(Change(f"${name} changed", current is not None and not describes_machine(name)))
         else:
-            is_edit = kind not in ("package", "listing") and None not in (recorded, current)
+            is_edit = kind in ("file", "twin", "folder") and None not in (recorded, current)
             changes.append(Change(f"{Path(name).absolute().name} changed", is_edit))
     return max(changes, key=lambda change: change.is_new_data, default=None)
 
@@ -91,6 +131,21 @@ def read_stamp(path: Path) -> tuple[int, int] | None:
         status = path.stat()
         return status.st_size, status.st_mtime_ns
     return None
+
+
+def _list_folder(folder: Path) -> list[Path]:
+    return sorted(path for path in folder.iterdir() if not path.name.startswith((".", "__pycache__")))
+
+
+def _sample_file(path: Path) -> str:
+    """Hash evenly spaced blocks of a file."""
+    digest = hashlib.sha256()
+    size = path.stat().st_size
+    with path.open("rb") as file:
+        for start in range(0, size, max(_SAMPLE_BYTES, size // _SAMPLES)):
+            file.seek(start)
+            digest.update(file.read(_SAMPLE_BYTES))
+    return digest.hexdigest()
 
 
 def _describe_file(path: Path) -> object:

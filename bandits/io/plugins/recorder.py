@@ -27,13 +27,14 @@ from typing import Any
 from ...checkout import PACKAGE
 from ...errors import is_library
 from ..store.cache import cache_folder
+from ..store.driver_files import DELIVERED
 from . import import_watch
-from .files import plugins
+from .files import get_original, plugins
 from .fingerprint import Fingerprint, fingerprint
 from .inputs import Input, hash_value, read_stamp, read_state
 from .sources import is_installed, read_loaded_modules
 
-_EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "os.mkdir", "os.rename", "sqlite3.connect"})
+_EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "os.mkdir", "os.rename", "sqlite3.connect", DELIVERED})
 _PATH_TESTS = ("exists", "lexists", "isfile", "isdir")  # of os.path; on Windows, they do not call os.stat
 _WRITE_FLAGS = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
 _ANY_OWNER = "*"  # the owner of a read whose data may reach any cell
@@ -43,7 +44,7 @@ _MANY_FILES = 100  # beyond this many files of one folder, the folder is recorde
 _IGNORED_READERS = ("linecache", "inspect", "tempfile", "numba", "importlib.metadata", "bandits.numerics", __package__)
 _THREAD_POOLS = ("concurrent.futures.thread", "multiprocessing.pool")
 _IN_RUN_JSON = frozenset({"bandits", "numpy", "scipy", "numba", "pyarrow", "pandas"})  # run.json has their versions
-_NEURAL_LIBRARY = "bandits.neural.methods"
+NEURAL_LIBRARY = "bandits.neural.methods"
 _SET_BY_SCHEDULER = ("CUDA_VISIBLE_DEVICES", "OMP_NUM_THREADS")
 _CACHE_VARIABLES = ("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "TORCH_HOME", "TORCHINDUCTOR_CACHE_DIR")
 
@@ -57,6 +58,8 @@ class Recorder:
         self._reads: dict[tuple[str, str, frozenset[str]], str | None] = {}  # first state, by kind, name and owners
         self._mentioned: dict[Path, tuple[int, int] | None] = {}  # size and time at the first mention
         self._opened: set[Path] = set()  # read for sure: a later change is an edit, and not the code's own output
+        self._used: set[Path] = set()  # opened, tested or run
+        self._delivered: dict[Path, str | None] = {}  # on a cluster: the states of files that came from the driver
         self._cell_start_ns = time.time_ns()
         self._files_per_folder = Counter[Path]()
         self._outputs: set[Path] = set()
@@ -87,25 +90,44 @@ class Recorder:
 
             packages = {package for module in code.installed if (package := _name_package(module))}
             self._cell_inputs = {Input("package", name, self._read_package("package", name)) for name in packages}
-            folders = {Path(), *(Path(file).parent for file in code.files)} - {self._folder}  # a project may move
+            folders = {Path(), *(Path(get_original(file)).parent for file in code.files)}
+            folders -= {self._folder}  # a project may move
             for path in (folder / text for text in code.texts | fingerprint(parameters).texts for folder in folders):
                 if (stamp := read_stamp(path)) and path.is_file() and not self._is_system_file(path.absolute()):
                     self._mentioned.setdefault(path.absolute(), stamp)
-                    self._cell_inputs.add(Input("file", str(path), read_state("file", str(path))))
+                    if state := read_state("file", str(path)):  # else no library can read the file either
+                        self._cell_inputs.add(Input("file", str(path), state))
 
     def adopt(self, inputs: Iterable[Sequence[str]]) -> None:
         """Add the inputs of a checkpoint from which the cell resumes."""
         self._cell_inputs.update(Input(*entry) for entry in inputs)
 
-    def list_inputs(self, *, of_all_code: bool = False) -> list[Input]:
-        """Return the inputs of the cell so far; ``of_all_code`` adds the reads of all other user code."""
+    @property
+    def code(self) -> Fingerprint | None:
+        """The fingerprint of the current cell's code."""
+        return self._code
+
+    def has_read(self, path: Path) -> bool:
+        """Return whether user code was seen to use an absolute path, which it may otherwise only mention."""
+        return path in self._used
+
+    def is_delivered(self, path: Path) -> bool:
+        """Return whether user code has read the driver's file at an absolute path, and never the node's."""
+        return path in self._delivered and path not in self._opened
+
+    def list_inputs(self, *, of_all_code: bool = False, of_imports: bool = False) -> list[Input]:
+        """Return the inputs of the cell so far.
+
+        ``of_all_code`` adds the reads of all other user code, and ``of_imports`` the reads of modules on import.
+        """
         if (code := self._code) is None:
             return []
         with self._pause():
             has_unknown_dependencies = code.digest is None or code.imports_by_name
             inputs = set(self._cell_inputs)
             for (kind, name, owners), state in list(self._reads.items()):
-                if of_all_code or has_unknown_dependencies or _ANY_OWNER in owners or owners & code.names:
+                is_wanted = of_all_code or (of_imports and "<module>" in owners)
+                if is_wanted or has_unknown_dependencies or _ANY_OWNER in owners or owners & code.names:
                     inputs.add(Input(kind, name, state))
             if has_unknown_dependencies:
                 inputs |= {Input("file", module.path, hash_value(module.sha256)) for module in read_loaded_modules()}
@@ -115,10 +137,13 @@ class Recorder:
             sources = {Path(file).absolute() for file in (*code.files, *(plugin.path for plugin in plugins()))}
             for entry in [entry for entry in inputs if entry.kind not in ("variable", "package")]:
                 path = self._folder / entry.name
+                inputs.discard(entry)
                 if path in sources or self._is_output(path):
-                    inputs.remove(entry)
-                elif entry.kind == "file" and Path(entry.name).is_relative_to(self._folder):
-                    inputs.add(Input("twin", str(path.relative_to(self._folder)), entry.state))
+                    continue
+                state = self._delivered[path] if self.is_delivered(path) else entry.state
+                inputs.add(entry._replace(state=state))
+                if entry.kind == "file" and Path(entry.name).is_relative_to(self._folder):
+                    inputs.add(Input("twin", str(path.relative_to(self._folder)), state))
             return sorted(inputs, key=repr)
 
     def observe(self, event: str, arguments: Sequence[Any], frame: FrameType) -> None:
@@ -130,6 +155,9 @@ class Recorder:
                 self._note_variable(arguments[0], frame)
             elif event == "exec":
                 self._note_module(getattr(arguments[0], "co_filename", "<none>"), frame)
+            elif event == DELIVERED:
+                self._delivered[_as_path(arguments[0]).absolute()] = arguments[1]
+                self._note_path("stat", arguments[0], frame)
             elif event == "os.rename":
                 self._outputs.add(_as_path(arguments[1]).absolute())
             elif event == "os.mkdir":
@@ -159,6 +187,7 @@ class Recorder:
         module = getattr(frame.f_back and frame.f_back.f_locals.get("module"), "__name__", "")  # of the loader
         if not (is_installed(module) or self._is_system_file(Path(file))):
             self._reads.setdefault(("file", file, owners), read_state("file", file))
+            self._used.add(Path(file).absolute())
             return
 
         while frame.f_back and _get_module(frame).startswith(("importlib", import_watch.__name__)):
@@ -188,6 +217,7 @@ class Recorder:
             if event != "expanduser" or self._folder.is_relative_to(absolute) or absolute == Path.home():
                 return
             kind = "folder"  # a data set of several files
+        self._used.add(absolute)
         if event == "open":
             self._opened.add(absolute)
         if (kind, str(path), owners) in self._reads:
@@ -199,6 +229,7 @@ class Recorder:
             and self._files_per_folder[absolute.parent] >= _MANY_FILES
         ):
             kind, path = "folder", path.parent
+            self._used.add(absolute.parent)
         elif kind != "listing":
             self._mentioned.setdefault(absolute, read_stamp(absolute))
         if (key := (kind, str(path), owners)) not in self._reads:
@@ -337,8 +368,8 @@ def _list_globals(frame: FrameType) -> set[str]:
 
 def _name_package(module: str) -> str | None:
     """Return the input that represents an installed module; None if the versions in run.json cover the module."""
-    if module.startswith(_NEURAL_LIBRARY):
-        return _NEURAL_LIBRARY
+    if module.startswith(NEURAL_LIBRARY):
+        return NEURAL_LIBRARY
     package = module.partition(".")[0]
     if package in _IN_RUN_JSON or package in sys.stdlib_module_names:
         return None

@@ -18,7 +18,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache, cached_property, lru_cache
-from importlib.machinery import EXTENSION_SUFFIXES
+from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec
 from pathlib import Path
 
 from ...checkout import CHECKOUT, FOLDERS, PACKAGE
@@ -52,7 +52,7 @@ class Source:
     @property
     def module(self) -> str:
         """The name that the file is imported by."""
-        return self.name.partition(".")[0].removesuffix("/__init__").replace("/", ".")
+        return _name_module(self.name)
 
     @cached_property
     def sha256(self) -> str:
@@ -67,19 +67,74 @@ def engine_digest(homes: Sequence[str] = _SOURCE_ROOTS) -> str:
         homes: The folder of the package, followed by the folder of the checkout, if any, which holds agents,
             environments and experiments.
     """
+    digest = hashlib.sha256()
+    for name, file in sorted(_list_package_files(homes).items()):
+        digest.update(f"{name} {hash_file(file)}\n".encode())
+    return digest.hexdigest()
+
+
+def hash_package(package: str) -> dict[str, str]:
+    """Return the hash of each module of an imported package, by name; empty unless the package `is_installed`."""
+    module = sys.modules.get(package)
+    if module is None or package in sys.stdlib_module_names or not is_installed(package):
+        return {}
+    if not hasattr(module, "__path__"):
+        return {package: hash_file(Path(str(module.__file__)))}
+
+    homes = [_SOURCE_ROOTS] if package == "bandits" else [[root] for root in module.__path__]
+    files = {name: file for home in homes for name, file in _list_package_files(home).items()}
+    return {_name_module(package + name): hash_file(file) for name, file in files.items() if is_module_file(name)}
+
+
+def _list_package_files(homes: Sequence[str]) -> dict[str, os.DirEntry[str]]:
+    """Return the code files of a package, by their path in the package; ``homes`` is as for `engine_digest`."""
     package_root, *checkout = homes
     folders = [(package_root, package_root)]
     folders += [(root, f"{root}/{folder}") for root in checkout for folder in FOLDERS]
-    files = {
+    return {
         file.path[len(root) :].replace(os.sep, "/"): file
         for root, folder in folders
         for file in _iter_code_files(folder)
     }
 
-    digest = hashlib.sha256()
-    for name, file in sorted(files.items()):
-        digest.update(f"{name} {hash_file(file)}\n".encode())
-    return digest.hexdigest()
+
+def is_module_file(path: str) -> bool:
+    """Return whether a path in a package is the source of a module, unlike ``ucb.old.py``."""
+    return path.partition(".")[2] == "py"
+
+
+def _name_module(path: str) -> str:
+    return path.partition(".")[0].removesuffix("/__init__").replace("/", ".")
+
+
+def locate_module(name: str) -> Path:
+    """Return the file from which this process runs a module, or would import it.
+
+    Raises:
+        ImportError, ValueError: There is no such file.
+    """
+    if (spec := importlib.util.find_spec(name)) is None or not spec.has_location:
+        raise ModuleNotFoundError(name)
+    return _locate_code(spec)
+
+
+def _locate_code(spec: ModuleSpec) -> Path:
+    """Return the file that holds a module's code. The ``origin`` of a temporary copy is the driver's file."""
+    return Path(getattr(spec.loader, "path", str(spec.origin)))
+
+
+def list_imported_modules(name: str) -> list[str]:
+    """Return the names that a loaded module imports, also inside functions. Some names may not be modules."""
+    names = []
+    with suppress(ImportError, ValueError, OSError, SyntaxError, KeyError):  # no source, or not loaded
+        package = sys.modules[name].__package__
+        for node in ast.walk(ast.parse(locate_module(name).read_bytes())):
+            if isinstance(node, ast.Import):
+                names += [alias.name for alias in node.names]
+            elif isinstance(node, ast.ImportFrom):
+                parent = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
+                names += [parent, *(f"{parent}.{alias.name}" for alias in node.names)]
+    return names
 
 
 def hash_file(file: os.DirEntry[str] | Path) -> str:
@@ -159,7 +214,8 @@ def read_loaded_modules() -> tuple[Source, ...]:
                 installed.add(package)
             else:
                 with suppress(OSError):
-                    sources.append(Source(path.removesuffix(tail), tail[1:], Path(path).read_bytes()))
+                    file = _locate_code(module.__spec__) if module.__spec__ else Path(path)
+                    sources.append(Source(path.removesuffix(tail), tail[1:], file.read_bytes()))
     return tuple(sources)
 
 
@@ -188,7 +244,7 @@ def _find_module_files(name: str, importer_folder: Path | None, importer: Path) 
     packages = [Path(path) for path in spec.submodule_search_locations or ()]
     files = []
     if spec.has_location and spec.origin and not packages:
-        files.append(Path(spec.origin))
+        files.append(_locate_code(spec))
     folder = next((path.parent for path in [*packages, *files]), None)
     if folder is None or (folder != importer_folder and _holds_installed(folder)):
         return
@@ -222,4 +278,6 @@ def _iter_code_files(folder: str) -> Iterator[os.DirEntry[str]]:
 @cache
 def _holds_installed(folder: Path) -> bool:
     """Return whether a folder holds installed packages."""
-    return folder.name in ("site-packages", "dist-packages") or any(folder.glob("*.dist-info"))
+    with suppress(OSError):  # a folder of the driver, seen from a node
+        return folder.name in ("site-packages", "dist-packages") or any(folder.glob("*.dist-info"))
+    return False

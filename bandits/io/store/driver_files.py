@@ -8,15 +8,18 @@ the files of an environment beforehand, and only files that are read are sent. E
 from __future__ import annotations
 
 import hashlib
+import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import wraps
 from typing import Any, TypeVar, cast
 
 from ...errors import BanditsError
 
 Reader = TypeVar("Reader", bound=Callable[..., bytes | None])
+
+DELIVERED = "bandits.delivered"  # the audit event for a read of the driver's file, with its path and state
 
 
 @dataclass(frozen=True)
@@ -32,6 +35,11 @@ class FileRequest:
         """Hash of the call, the same in every process."""
         call = self.reader.__module__, self.reader.__qualname__, self.arguments, self.keywords
         return hashlib.sha256(repr(call).encode()).hexdigest()
+
+    @property
+    def path(self) -> str:
+        """The reader's first argument."""
+        return str([*self.arguments, *self.keywords.values()][0])
 
     def read(self) -> bytes | None:
         """Make the call in this process; None if the file cannot be read here."""
@@ -59,10 +67,12 @@ class DriverFiles:
     Attributes:
         contents: A buffer for each `FileRequest.key`; None where the driver has no such file.
         may_ask: Whether the task may ask for more files. If not, further files are read on the node.
+        states: The state of each file on the driver, by key, for the record of a cell's inputs.
     """
 
     contents: Mapping[str, Any]
     may_ask: bool = True
+    states: Mapping[str, str | None] = field(default_factory=dict)
 
 
 _files: DriverFiles | None = None  # of the running task; None outside of a cluster
@@ -83,8 +93,8 @@ def reading_from(files: DriverFiles | None) -> Iterator[None]:
 def read_on_driver(reader: Reader) -> Reader:
     """Mark a function that returns the bytes of a file, so that workers on a cluster get the driver's file.
 
-    The reader must be a module-level function, with arguments that are plain data. For an unreadable file,
-    the reader returns None, or raises a `BanditsError` or `OSError`.
+    The reader must be a module-level function, with arguments that are plain data, the path first. For an unreadable
+    file, the reader returns None, or raises a `BanditsError` or `OSError`.
     """
 
     @wraps(reader)
@@ -98,6 +108,7 @@ def read_on_driver(reader: Reader) -> Reader:
         content = _files.contents.get(key)
         if content is None:  # the node may have the file; if not, the reader reports the error
             return reader(*arguments, **keywords)
+        sys.audit(DELIVERED, request.path, _files.states.get(key))
         return bytes(content)
 
     return cast(Reader, read)

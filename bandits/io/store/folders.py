@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import uuid
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Any
@@ -91,6 +92,8 @@ class Folder:
                         with suppress(FileExistsError):
                             self._disk.make_folder(self.path / subfolder)
                 self._disk.write(self.path / name, data)
+            elif self._fs.type_name == "s3":
+                self._put_object(name, data)
             else:
                 self._upload(name, data)
         except OSError as error:
@@ -157,7 +160,7 @@ class Folder:
         """
         with self._try_lock() as has_lock:
             if not has_lock:
-                token = uuid.uuid4().hex.encode()
+                token = f"{uuid.uuid4().hex}\n".encode()
                 self.write(LOCK, token)
                 self._token = token
             try:
@@ -217,12 +220,36 @@ class Folder:
 
     def _is_taken_over(self) -> bool:
         """Return whether a later writer has replaced this writer's token."""
+        if self._token is None or self._reads_own_token():
+            return False
         try:
-            return self._token is not None and self.read(LOCK) != self._token
+            return self.read(LOCK) != self._token
         except FileNotFoundError as error:
             raise self.make_removed_error() from error
         except OSError as error:
             raise self._make_write_error(LOCK, error, "read") from error
+
+    def _reads_own_token(self) -> bool:
+        """Return whether S3 confirms this writer's token in one request. `read` would first ask for the size."""
+        if self._token is None or self._fs.type_name != "s3":
+            return False
+        from pyarrow import dataset
+
+        # Arrow accepts a known size only for a fragment of a data set, so the token is read as the header of a table.
+        fragment = dataset.CsvFileFormat().make_fragment(self._path(LOCK), self._fs, file_size=len(self._token))
+        with suppress(OSError, ValueError):
+            return bool(fragment.physical_schema.names == [self._token.decode().strip()])
+        return False
+
+    def _put_object(self, name: str, data: bytes) -> None:
+        """Write a file to S3, which has no folders, and where an object appears whole or not at all."""
+
+        def put() -> None:
+            with self._fs.open_output_stream(self._path(name), compression=None) as stream:
+                stream.write(data)
+
+        with ThreadPoolExecutor(1) as thread:  # Ctrl-C before `write` would close the stream, and store an empty file
+            thread.submit(put).result()
 
     def _upload(self, name: str, data: bytes) -> None:
         """Write a file to a remote store under a temporary name, and then rename it."""
@@ -304,6 +331,12 @@ def _resolve_location(location: str) -> tuple[Any, str]:
     """Return the file system and root path of a local path or a URI."""
     if "://" not in location:
         return fs.LocalFileSystem(), str(Path(location).absolute())
+
+    if location.startswith("s3://"):  # a small file then takes one request, and not three
+        option = "&allow_delayed_open=true" if "?" in location else "?allow_delayed_open=true"
+        with suppress(pa.ArrowInvalid, OSError):  # older versions of Arrow lack the option
+            filesystem, root = fs.FileSystem.from_uri(location + option)
+            return filesystem, str(root).rstrip("/")
 
     try:
         filesystem, root = fs.FileSystem.from_uri(location)

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 from dataclasses import asdict, dataclass, replace
 from functools import cached_property
-from importlib import metadata
+from importlib import import_module, metadata
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import numpy as np
@@ -21,6 +21,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ...errors import BanditsError, PlayError, in_one_line
+from ...interfaces import supports
 from ...io.store.parts import encode, read_table_metadata
 from ...scheduler.calls import collected_warnings
 from ...scheduler.gpu_state import garbage_freed, suggest_memory_remedy
@@ -37,6 +38,7 @@ from .cells import AT_ONCE as AT_ONCE
 from .cells import TrialCell
 from .checkpoint_files import CheckpointOwner
 from .early_stopping import Stopped, Until
+from .interfaces import SupportsCheck
 from .listeners import Listeners
 
 if TYPE_CHECKING:
@@ -103,8 +105,18 @@ class TrialJob(SpecifiedJob):
         """The trial's name, because trials of one name often start from the same trained network."""
         return self.cell.trial.name
 
+    def check_data(self) -> None:
+        """Repeat the check of a trial that has digests of its images, text or model."""
+        if any(map(self.cell.trial.parameters.get, self.cell.attribute("where", {}).values())):
+            instance = self.cell.trial.build()
+            if supports(instance, SupportsCheck):
+                instance.check()
+
     def prepare(self) -> None:
-        """Import what the trial needs: torch, and a device that works."""
+        """Import what the trial needs: its libraries, torch, and a device that works."""
+        for name in self.cell.libraries:
+            with suppress(ImportError):  # a package may have another name than its module
+                import_module(name)
         with configure_torch(torch_device(self.device), self.gpus):
             pass
 

@@ -12,6 +12,7 @@ import torch
 from torch import Tensor, nn
 
 from ...errors import PlayError
+from ...scheduler.gpu_state import time_loading
 from ..global_state import State, apply_state, record_changes
 from ..placement import on_device
 from ..randomness import randomness_kept
@@ -112,7 +113,7 @@ class ModelCache:
                 raise
 
     def _load(self, full_key: Hashable, load: Callable[[], object], device: torch.device, *, track_draws: bool) -> None:
-        with randomness_kept(device, seed=0), record_changes() as changes:
+        with time_loading(), randomness_kept(device, seed=0), record_changes() as changes:
             tracker = DrawTracker() if track_draws else None
             with tracker or nullcontext():
                 model = _prepare_model(load(), device)

@@ -48,6 +48,13 @@ class SpecifiedJob(Job):
         """The parameters of the user's agent, environment or trial."""
         return [spec.identity for spec in list_cell_specs(self.cell) if not spec.built_in]
 
+    @property
+    def modules(self) -> list[str]:
+        """Names of the modules that define or register the cell's classes, and that define their bases."""
+        entries = [entry for spec in list_cell_specs(self.cell) for entry in (*spec.entries, *list_user_methods(spec))]
+        bases = [base for entry in entries for base in getattr(entry.target, "__mro__", ())]
+        return [*(entry.origin for entry in entries), *(base.__module__ for base in bases)]
+
 
 def list_declared_specs(experiment: Declaration) -> list[Spec]:
     """Return the agents and environments of an experiment, or its trials."""
