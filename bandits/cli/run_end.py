@@ -133,13 +133,17 @@ def _print_tables(path: str) -> None:
     """Print the summary of a run, with the claim of a neural run and the verdicts of sequential stopping."""
     from ..analysis.results.log import Log, load
     from .neural_compare import print_claim
-    from .tables import print_summary, print_verdicts
+    from .tables import print_comparisons, print_summary, print_verdicts
 
     log = load(path)
+    comparisons = []
     if not isinstance(log, Log):
         with suppress(NotLogged):  # there is nothing to compare
-            print_claim(log, log.comparisons())
+            comparisons = log.comparisons()
+            print_claim(log, comparisons)
     print_summary(log, log.summary())
+    if comparisons and RunFolder(path).read_record().agent_tuning is not None:  # each method has one row
+        print_comparisons([pair for pair in comparisons if pair.column == comparisons[0].column], every=False)
     if (verdicts := log.verdicts()) is not None:
         print_verdicts(verdicts)
 

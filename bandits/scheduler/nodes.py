@@ -105,7 +105,7 @@ class Node:
         _checked.add(job.key)
 
     def list_inputs(self, job: Job, *, has_played: bool = True) -> dict[Input, NodeRead | None]:
-        """Return each input for the log, with the form in which the driver compares it; None for the driver's files."""
+        """Return each input for the log, with the form in which the driver compares it, if at all."""
         recorder = get_recorder() if has_played and job.user_code else None
         inputs: dict[Input, NodeRead | None] = {}
         for read in self._list_other_code(job, recorder):
@@ -113,22 +113,26 @@ class Node:
         if recorder is None or recorder.code is None:
             return inputs
 
-        declared = set(_list_paths(job.user_parameters))
         # What a module reads on import reaches the cell through global variables, which the fingerprint covers.
-        for entry in recorder.list_inputs(of_imports=recorder.code.digest != self.fingerprint):
-            kind, name, state = entry
-            if kind == "variable":  # the driver has any default that the code has set, too
-                state = read_state(kind, name) or state
-            if kind not in PATH_KINDS:
-                inputs[Input(kind, name, state)] = NodeRead(kind, name, state)
-                continue
+        entries = recorder.list_inputs(of_imports=recorder.code.digest != self.fingerprint)
+        variables = {name for kind, name, _ in entries if kind == "variable"}
+        copies_variables = len(variables.intersection(os.environ)) > len(os.environ) / 2  # as for a subprocess
+        declared = set(_list_paths(job.user_parameters))
 
-            path = Path(name).absolute()
-            is_named = path.suffix == ".py" or not declared.isdisjoint((path, *path.parents))
-            is_own = is_named and kind != "listing" and recorder.has_read(path)
-            name = self._translate_home(name)
-            read = NodeRead(kind, name, _read_portable_once(entry) if has_stamp(kind, path) else state, is_own)
-            inputs[Input(kind, name, state)] = None if recorder.is_delivered(path) else read
+        for entry in entries:
+            kind, name, state = entry
+            if kind == "variable":
+                state = read_state(kind, name) or state  # the driver has any default that the code has set, too
+                inputs[Input(kind, name, state)] = None if copies_variables and state else NodeRead(kind, name, state)
+            elif kind not in PATH_KINDS:
+                inputs[entry] = NodeRead(*entry)
+            else:
+                path = Path(name).absolute()
+                is_named = path.suffix == ".py" or not declared.isdisjoint((path, *path.parents))
+                is_own = is_named and kind != "listing" and recorder.has_read(path)
+                name = self._translate_home(name)
+                read = NodeRead(kind, name, _read_portable_once(entry) if has_stamp(kind, path) else state, is_own)
+                inputs[Input(kind, name, state)] = None if recorder.is_delivered(path) else read
         return inputs
 
     def _list_other_code(self, job: Job, recorder: Recorder | None) -> Iterator[NodeRead]:

@@ -43,7 +43,7 @@ class JobPacker:
         self._jobs: dict[int, Job] = {}  # by id, since a search continues a cell with another job
         self._running = Counter[int]()
         self._idle: set[int] = set()
-        self._fingerprints: dict[tuple[object, ...], str | None] = {}
+        self._fingerprints: dict[tuple[int, ...], str | None] = {}  # by the ids of the user's definitions
 
     def pack(self, task: Task) -> Task:
         """Return a task with a handle in place of its job. Send the job first, unless the relay has it."""
@@ -53,9 +53,10 @@ class JobPacker:
         handle = JobHandle(id(job), job.key, job.label, job.gpus)
         if handle.number not in self._jobs:
             self._jobs[handle.number] = job
-            if (code := tuple(job.user_code)) not in self._fingerprints:
-                self._fingerprints[code] = fingerprint(code).digest
-            self._send(PackedJob(handle.number, cloudpickle.dumps((job, self._fingerprints[code]))))
+            code = tuple(job.user_code)
+            if (key := tuple(map(id, code))) not in self._fingerprints:
+                self._fingerprints[key] = fingerprint(code).digest
+            self._send(PackedJob(handle.number, cloudpickle.dumps((job, self._fingerprints[key]))))
 
         self._running[handle.number] += 1
         self._idle.discard(handle.number)

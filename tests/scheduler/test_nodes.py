@@ -11,7 +11,7 @@ from textwrap import dedent
 import pytest
 from stand_in_node import ADDRESS, StandInNode
 
-from bandits import load
+from bandits import load, load_plugin
 from bandits.io.plugins import inputs
 from bandits.io.store.run_folder import RunFolder
 
@@ -158,6 +158,47 @@ def test_older_file_is_named_and_an_update_plays_again(lab, top, gap):
     (warning,) = lab.warnings
     assert warning.startswith(f"gap.txt differs between the node {NODE} and the driver")
     assert (lab.update().code, lab.regret) == (0, 50)
+
+
+@pytest.mark.slow
+def test_copy_of_the_whole_environment_gets_no_warning(lab):
+    lab.node.variables = {"INVOCATION_ID": "of the node"}
+    lab.write('{**os.environ, "GAP": "0.2"}["GAP"]')
+
+    assert (lab.run().code, lab.regret, lab.warnings) == (0, 20, [])
+
+
+@pytest.mark.slow
+def test_plugin_with_late_imports_runs_once(lab):
+    lab.put("../src/late_gaps.py", "GAP = 0.2")
+    lab.write("GAP", 'sys.path.append("../src"); from late_gaps import GAP')
+
+    assert load_plugin("study.py") is load_plugin("study.py")
+    assert (lab.run().code, lab.regret) == (0, 20)
+
+    lab.put("../src/late_gaps.py", "GAP = 0.25")
+    assert (lab.run().code, lab.regret, lab.warnings) == (0, 25, [])
+
+
+@pytest.mark.slow
+def test_trial_with_other_images_fails(lab, tmp_path):
+    """The link leads each process to a folder of its own."""
+    if not Path("/proc/self/cwd").exists():
+        pytest.skip("needs Linux")
+    from PIL import Image
+    from tiny_pipelines import tiny_pixels
+
+    tiny_pixels().save_pretrained(tmp_path / "model")
+    (tmp_path / "images").symlink_to("/proc/self/cwd/own")
+    for folder, grey in ((lab.driver, 200), (lab.node.folder, 50)):
+        (folder / "own").mkdir()
+        Image.new("RGB", (16, 16), (grey,) * 3).save(folder / "own/0.png")
+    study = ["inverse_problems", "--model", tmp_path / "model", "--images", tmp_path / "images", "--device", "cpu"]
+
+    failed = lab.run(*study, "--agents", "zero_fill, box", "--replications", 1, "--set", "*.size=16")
+
+    assert failed.code == 1
+    assert all(text in failed.err for text in (str(tmp_path / "images"), "copy the driver's data", NODE))
 
 
 @pytest.mark.slow
