@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -105,7 +106,20 @@ class RetrainingTrial(MethodTrial):
             raise BadParameter(
                 f"{retrainer.name} must return the base, a {type(base).__name__}, got {type(retrained).__name__}{hint}"
             )
+        if _has_adapter(retrained):  # the new user's adapter would replace the trained one
+            raise BadParameter(
+                f"{retrainer.name} has left an adapter of peft in the base, which fine-tuning would discard: return "
+                "merge_and_unload() of the adapted model to keep what it has learnt, or unload() to drop it"
+            )
         return retrained
+
+
+def _has_adapter(base: Any) -> bool:
+    """Return whether ``get_peft_model`` has changed a model in place."""
+    peft_layers = sys.modules.get("peft.tuners.tuners_utils")
+    if peft_layers is None or not hasattr(base, "modules"):
+        return False
+    return any(isinstance(layer, peft_layers.BaseTunerLayer) for layer in base.modules())
 
 
 def list_built_in(tasks: str) -> dict[str, Retrainer]:

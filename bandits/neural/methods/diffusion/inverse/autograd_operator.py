@@ -42,6 +42,7 @@ class AutogradOperator:
 
     Attributes:
         has_spectrum: Whether the rows are orthogonal, so that ``rank`` is known and `spectral` needs no matrix.
+        measured_shape: Shape of one measurement before it is flattened.
 
     Raises:
         OperatorError: The function is not linear, or its values are complex.
@@ -58,6 +59,7 @@ class AutogradOperator:
             raise OperatorError(f"{function.__name__} is not linear: these methods solve only linear inverse problems")
         self.in_shape = in_shape
         self.out_shape = tuple(y.shape[1:])
+        self.measured_shape = tuple(function(x.clone()).shape[1:])
 
         squares = self.A(self.At(torch.ones_like(y)))
         probe = probes.normal(*self.out_shape)

@@ -16,7 +16,8 @@ from .operators import check_adjoint, check_measurement
 
 def measured_image(operator: LinearOp, y: Tensor) -> Tensor:
     """Return the measurement itself if it has the shape of the data, and otherwise its pseudo-inverse."""
-    return y if operator.out_shape == operator.in_shape else operator.pinv(y)
+    shape = getattr(operator, "measured_shape", operator.out_shape)  # a user's operator has been flattened
+    return y.reshape(-1, *shape) if shape == operator.in_shape else operator.pinv(y)
 
 
 def zero_fill(

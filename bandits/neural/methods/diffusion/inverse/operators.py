@@ -173,12 +173,16 @@ class Matrix:
     Args:
         matrix: (m, d), or (B, m, d) for one matrix per sample.
         in_shape: Shape of one x, of d entries; (d,) if not given.
+        measured_shape: Shape of one measurement before it was flattened; (m,) if not given.
     """
 
-    def __init__(self, matrix: Tensor, in_shape: tuple[int, ...] | None = None) -> None:
+    def __init__(
+        self, matrix: Tensor, in_shape: tuple[int, ...] | None = None, measured_shape: tuple[int, ...] | None = None
+    ) -> None:
         m, d = matrix.shape[-2:]
         self.in_shape: tuple[int, ...] = in_shape or (d,)
         self.out_shape: tuple[int, ...] = (m,)
+        self.measured_shape = measured_shape or self.out_shape
         if math.prod(self.in_shape) != d:
             raise ShapeError(f"data of shape {self.in_shape} does not have the {d} entries of a row of the matrix")
         self.batch = len(matrix) if matrix.dim() == 3 else 1

@@ -61,11 +61,12 @@ def build_matrix_operator(function: Callable[[Tensor], Tensor], shape: tuple[int
         OperatorError: The function is not linear.
     """
     pixels = torch.eye(math.prod(shape), dtype=noise.dtype, device=noise.device).reshape(-1, *shape)
-    matrix = function(pixels).flatten(1).mT
+    measured = function(pixels)
+    matrix = measured.flatten(1).mT
     x = noise.normal(*shape)[:1]
     if not torch.allclose(function(x).flatten(1), x.flatten(1) @ matrix.mT, atol=1e-3):
         raise OperatorError(f"{function.__name__} is not linear: these methods solve only linear inverse problems")
-    return Matrix(matrix, shape)
+    return Matrix(matrix, shape, tuple(measured.shape[1:]))
 
 
 def photograph_operator(name: str, shape: tuple[int, ...], noise: Noise, factor: int = 4) -> SpectralOp:
