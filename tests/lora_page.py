@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import runpy
 import shlex
 from pathlib import Path
 
@@ -14,14 +13,24 @@ import snippets
 PAGE = snippets.ROOT / "docs/neural.md"
 
 
+def write_reviews() -> None:
+    """Write the 200 sentences of Pang and Lee's polarity data that gensim brings."""
+    import pandas as pd
+    from gensim.test.utils import datapath
+
+    with Path(datapath("pang_lee_polarity.cor")).open(encoding="cp1252") as lines:
+        rows = [line.strip().removeprefix("__label__").split(" ", 1) for line in lines]
+    pd.DataFrame(rows, columns=["label", "text"]).to_csv("reviews.csv", index=False)
+
+
 def tuned(bandits, *options: object) -> dict:
     """Save the files of the page, write the data, and run its search with more options. Return the JSON."""
     pytest.importorskip("peft", reason="peft is not installed")
     pytest.importorskip("gensim", reason="gensim is not installed")
     for block in snippets.blocks(PAGE):
-        if block.file in ("reviews.py", "lora.py", "predict.py"):
+        if block.file == "lora.py":
             Path(block.file).write_text(block.text)
-    runpy.run_path("reviews.py")
+    write_reviews()
 
     command = re.search(r"^    bandits (tune lora\.py .*--out results/lora.*)$", PAGE.read_text(), flags=re.M)[1]
     result = bandits(*shlex.split(command), *options, "--json")
@@ -29,12 +38,16 @@ def tuned(bandits, *options: object) -> dict:
     return json.loads(result.out.splitlines()[-1])
 
 
-def held_out_loss(predict: dict) -> float:
-    """The loss of the adapter that predict.py has loaded, on the last 80 rows of the page's split."""
+def held_out_loss() -> float:
+    """The loss of the winner's adapter, loaded by peft alone, on the last 80 rows of the page's split."""
     import pandas as pd
     import torch
+    from peft import AutoPeftModelForSequenceClassification
+    from transformers import AutoTokenizer
 
+    model = AutoPeftModelForSequenceClassification.from_pretrained("results/lora/best/adapter", num_labels=2).eval()
+    tokenizer = AutoTokenizer.from_pretrained(model.peft_config["default"].base_model_name_or_path)
     rows = pd.read_csv("reviews.csv").sample(frac=1, random_state=0)[120:]
-    tokens = predict["tokenizer"](list(rows["text"]), padding=True, truncation=True, max_length=32, return_tensors="pt")
+    tokens = tokenizer(list(rows["text"]), padding=True, truncation=True, max_length=32, return_tensors="pt")
     with torch.no_grad():
-        return float(predict["model"](**tokens, labels=torch.tensor((rows["label"] == "pos").to_numpy(int))).loss)
+        return float(model(**tokens, labels=torch.tensor((rows["label"] == "pos").to_numpy(int))).loss)

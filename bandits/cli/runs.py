@@ -217,9 +217,12 @@ def _make_progress_factory(display: Display, declaration: Declaration, settings:
 def _print_costs(declaration: Declaration, out: str | None, request: Request, display: Display) -> None:
     """Print what a run would keep, and the predicted time and size of the rest."""
     from ..io.store.run_folder import RunFolder
+    from ..neural.trials.tuning_settings import is_tuned_by_default
     from ..runs.costs import predict
     from ..runs.update import preview_update
 
+    if any(map(is_tuned_by_default, getattr(declaration, "trials", ()))):
+        remark("note: this leaves out the tuning, which comes first, and takes the methods at their default settings")
     missing = None
     kept_entry = {}
     if out is not None and not request.settings.part and RunFolder(out).is_run():

@@ -13,13 +13,13 @@ from statistics import fmean
 
 from ..analysis.results.grouping import group_by
 from ..analysis.results.trial_log import NeuralLog, open_log
-from ..analysis.results.trials.summaries import find_primary_metric
+from ..analysis.results.trials.summaries import direction, find_primary_metric
+from ..analysis.results.trials.variants import TrialFacts
 from ..errors import BadParameter, NotLogged
 from ..io.store.run_entries import ChoiceEntry, ExtraEntries, TuningEntry
 from ..io.store.run_folder import RunFolder
 from ..neural.added_methods import identify_task
 from ..neural.experiment import NeuralExperiment
-from ..neural.methods.registration import LibraryMethod
 from ..neural.trials.cells import TrialCell, read_trial_properties
 from ..neural.trials.tuning_settings import (
     OPTIONS,
@@ -31,6 +31,7 @@ from ..neural.trials.tuning_settings import (
 )
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.processes import exit_if_worker_importing
+from ..simulation.declaring.definitions import list_user_methods
 from ..simulation.declaring.values import format_parameters
 from ..simulation.specs import Spec
 from ..text.wording import join_first_names
@@ -149,10 +150,10 @@ def _hold_out(study: NeuralExperiment, spec: Spec, tuning: Tuning) -> Sequence[S
 
 def _choose_setting(
     log: NeuralLog, experiment: NeuralExperiment, settings: Sequence[Setting], tuning: Tuning
-) -> tuple[Setting, tuple[str, str] | None]:
-    """Return the setting with the best mean, and the deciding metric with its direction.
+) -> tuple[Setting, str | None]:
+    """Return the setting with the best mean, and the deciding metric.
 
-    Ties go to the first setting, which is also kept if no metric ranks the settings.
+    The other headline metrics break ties, as at an accuracy of 1. If no metric ranks the settings, the first is kept.
     """
     if len(settings) == 1:
         return settings[0], None
@@ -168,20 +169,22 @@ def _choose_setting(
     ]
     own_keys = {facts.key for setting_trials in trials for facts in setting_trials}
     name = _name_method(settings[0].declared[0])
-    deciding = find_primary_metric(log, [variant for variant in log.variants() if variant.first.key in own_keys])
-    if deciding is None:
+    variants = [variant for variant in log.variants() if variant.first.key in own_keys]
+    if (deciding := find_primary_metric(log, variants)) is None:
         return settings[0], None
 
-    metric, better = deciding
-    costs = {}
-    for number, setting_trials in enumerate(trials):
-        if all(metric in log.metrics(facts) for facts in setting_trials):
-            mean = fmean(float(log.values(facts, metric)[2].mean()) for facts in setting_trials)
-            costs[number] = -mean if better == "larger" else mean
-    finite = [number for number, cost in costs.items() if math.isfinite(cost)]
-    if not finite:
-        raise NotLogged(f"no setting of {name} has a finite mean of {metric}: sweep other values, such as lower rates")
-    return settings[min(finite, key=costs.__getitem__)], deciding
+    def compute_cost(setting_trials: Sequence[TrialFacts], metric: str) -> float:
+        if not all(metric in log.metrics(facts) for facts in setting_trials):
+            return math.inf
+        mean = fmean(float(log.values(facts, metric)[2].mean()) for facts in setting_trials)
+        sign = -1 if direction(metric, variants) == "larger" else 1
+        return sign * mean if math.isfinite(mean) else math.inf
+
+    metrics = [deciding[0], *(name for name in variants[0].first.headline if direction(name, variants))]
+    costs = [[compute_cost(setting_trials, metric) for metric in metrics] for setting_trials in trials]
+    if min(costs)[0] == math.inf:
+        raise NotLogged(f"no setting of {name} has a finite mean of {metrics[0]}: sweep other values")
+    return settings[costs.index(min(costs))], metrics[0]
 
 
 def _declare_chosen(study: NeuralExperiment, best: Sequence[Setting], left_out: Sequence[Spec]) -> NeuralExperiment:
@@ -213,7 +216,7 @@ def _describe_tuning(
     experiment: NeuralExperiment,
     tuning: Tuning,
     groups: Sequence[Sequence[Setting]],
-    choices: Sequence[tuple[Setting, tuple[str, str] | None]],
+    choices: Sequence[tuple[Setting, str | None]],
 ) -> TuningEntry:
     """Return the entry ``tuning`` of run.json."""
     entries: list[ChoiceEntry] = []
@@ -228,7 +231,7 @@ def _describe_tuning(
             edges = find_edge_parameters(values, others)
             entries.append({"chosen": label, "settings": len(settings), "at_edge": edges, "values": values})
 
-    metrics = dict(deciding for _, deciding in choices if deciding)
+    metrics = dict.fromkeys(deciding for _, deciding in choices if deciding)
     on_validation = [
         any(spec.changed.get(name) == "validation" for name in _PART_PARAMETERS) for spec in experiment.trials
     ]
@@ -236,7 +239,7 @@ def _describe_tuning(
         read_trial_properties(spec).get("items") and not is_held_out
         for spec, is_held_out in zip(experiment.trials, on_validation, strict=True)
     )
-    entry: TuningEntry = {
+    return {
         "metric": " or ".join(metrics),
         "replications": experiment.replications,
         "environments": len({identify_task(spec) for spec in experiment.trials}),
@@ -245,9 +248,6 @@ def _describe_tuning(
         "shares_items": shares_items and not tuning.instances,
         "agents": entries,
     }
-    if len(directions := set(metrics.values())) == 1:
-        entry["goal"] = "max" if directions == {"larger"} else "min"
-    return entry
 
 
 def _note_stored_tuning(study: NeuralExperiment, command: str) -> ExtraEntries:
@@ -288,10 +288,8 @@ def _has_stored_tuning(settings: Sequence[Setting]) -> bool:
 
 def _has_untuned_options(spec: Spec) -> bool:
     """Return whether a trial plays a user's method with options, of which no sweep has changed any."""
-    method = find_method(spec)
-    if method is None or method.built_in or isinstance(method, LibraryMethod):
-        return False
-    return bool(_list_options(spec)) and not _has_new_options(spec)
+    is_own = any(entry.name == spec.parameters.get("method") for entry in list_user_methods(spec))
+    return is_own and bool(_list_options(spec)) and not _has_new_options(spec)
 
 
 def _has_new_options(spec: Spec) -> bool:

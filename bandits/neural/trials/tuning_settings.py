@@ -54,17 +54,18 @@ def group_settings(trials: Sequence[Spec], *, only_default: bool = False) -> lis
 
 def is_tuned_by_default(spec: Spec) -> bool:
     """Return whether a run chooses among the candidates of a trial's method even without ``--tune``."""
-    trial_class = _find_method_trial(spec)
+    trial_class = find_method_trial(spec)
     return trial_class is not None and trial_class.tuned_by_default
 
 
 def find_method(spec: Spec) -> RegisteredMethod | None:
     """Return the registered method that a trial plays; None for a trial without registered methods."""
-    trial_class = _find_method_trial(spec)
+    trial_class = find_method_trial(spec)
     return None if trial_class is None else trial_class.find_method(spec.parameters["method"])
 
 
-def _find_method_trial(spec: Spec) -> type[MethodTrial] | None:
+def find_method_trial(spec: Spec) -> type[MethodTrial] | None:
+    """Return the class of a trial that plays registered methods; None for any other trial."""
     target = spec.entries[0].target
     return target if isinstance(target, type) and issubclass(target, MethodTrial) and spec.takes("method") else None
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import runpy
 
 import lora_page
 import pytest
@@ -86,7 +85,7 @@ def test_lora_search_example_saves_adapter_that_peft_loads(bandits, monkeypatch)
     parts = [part for key in folder.logged_cells() for part in folder.parts(key)]
     assert not any("shared_weights" in folder.read_part_metadata(part) for part in parts), "each trial draws its head"
 
-    loss = lora_page.held_out_loss(runpy.run_path("predict.py"))
+    loss = lora_page.held_out_loss()
     assert loss == pytest.approx(search["trials"][0]["mean"], rel=1e-5)
 
 

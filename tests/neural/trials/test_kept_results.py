@@ -71,7 +71,7 @@ def test_plain_peft_reproduces_the_logged_accuracy(tmp_path, monkeypatch, capsys
     sizes = {"readers": 2, "retraining": 8, "new": 2, "steps": 20, "rates": [0.01], "retraining_rates": [0.001]}
     spec = trial("meta_lora_text", method="lora_ml", text="text", tune=False, **sizes)
     start(NeuralExperiment(name="lora", trials=[spec], replications=1), out="results/lora")
-    (example,) = [b for b in snippets.blocks(snippets.ROOT / "docs/language-models.md") if "PeftModel" in b.text]
+    (example,) = [b for b in snippets.blocks(snippets.ROOT / "docs/language-models.md") if "user_*" in b.text]
 
     exec(example.text, {})
 

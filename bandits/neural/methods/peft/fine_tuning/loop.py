@@ -1,0 +1,292 @@
+"""The training loop of all fine-tuning methods. Under one seed, methods share the head, the batches and the dropout."""
+
+from __future__ import annotations
+
+import math
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from typing import Any
+
+import numpy as np
+import torch
+from torch import Tensor, nn
+from torch.nn.functional import cross_entropy
+
+from bandits.errors import BadParameter
+from bandits.neural.batch import Batch
+from bandits.neural.errors import UnsuitableMethod
+from bandits.neural.training.loop import rate_at
+from bandits.neural.trials import checkpoints
+
+from ..tuners import Frozen, Peft, Probe, Tuner
+from .tasks import IGNORED, Task
+
+_SCHEDULE = {"rate": 1.0, "rises": 0.1, "falls": 0.5}  # shares of the steps for the warm-up and the linear decay
+_CURVE_POINTS = 5
+_CURVE_ROWS = 128  # of the validation part
+_PROBE_ITERATIONS = 2000  # of L-BFGS, which stops earlier at its tolerance
+_CHECKPOINT_SPACING = 20  # times the duration of writing a checkpoint
+
+
+class FineTuning:
+    """One method on one task under one seed.
+
+    Args:
+        tuner: The method, which adapts ``model`` now.
+        model: The frozen base, on its device.
+        task: The data.
+        seed: Seed of the head, the batches, the dropout and the method's own random numbers.
+        lr, head_lr: The largest learning rates of the method and of the classification head.
+        steps, batch_size: Number and rows of the batches.
+
+    Attributes:
+        trainable: Number of weights that are trained, with those of the head.
+        activation_bytes: Bytes that one forward pass of the first batch has saved for the backward pass.
+    """
+
+    def __init__(
+        self, tuner: Tuner, model: Any, task: Task, seed: int, *, lr: float, head_lr: float, steps: int, batch_size: int
+    ) -> None:
+        if isinstance(tuner, Probe) and not task.classes:
+            raise UnsuitableMethod("a language model gets no new head; --agents +frozen adds the model as it is")
+        if isinstance(tuner, Frozen) and task.classes:
+            raise UnsuitableMethod("classification needs a trained head; the probe trains nothing else")
+        self.tuner = tuner
+        self.task = task
+        self.device = model.device
+        self.lr = lr
+        self.batch_size = batch_size
+        self.activation_bytes = 0
+
+        draws = torch.Generator().manual_seed(seed)  # each method draws differently from the global generator
+        rows = task.parts["train"]
+        epochs = [rows[torch.randperm(len(rows), generator=draws)] for _ in range(-(-steps * batch_size // len(rows)))]
+        self.batches = torch.cat(epochs)[: steps * batch_size].reshape(steps, batch_size)
+        self.dropout_seeds = torch.randint(2**62, (steps,), generator=draws).tolist()
+        self.held_out = {part: rows[torch.randperm(len(rows), generator=draws)] for part, rows in task.parts.items()}
+
+        self.head: nn.Module = nn.Identity()
+        if task.classes:  # at random: a head of zeros would give the method no gradient in the first step
+            width = task.apply(model, task.make_inputs(rows[:1], self.device)).shape[-1]
+            with _seeded(int(torch.randint(2**62, (), generator=draws)), self.device):
+                self.head = nn.Linear(width, len(task.classes)).to(self.device)
+
+        tuner.lr, tuner.steps = lr, steps
+        self._adapt(model)
+        self.trainable = sum(weight.numel() for weight in (*tuner.weights, *self.head.parameters()))
+        self._head_optimiser = None
+        if task.classes:
+            self._head_optimiser = torch.optim.AdamW(self.head.parameters(), head_lr, weight_decay=0, fused=True)
+        self._optimisers = [optimiser for optimiser in (tuner.optimiser, self._head_optimiser) if optimiser]
+        self._top_rates = [[group["lr"] for group in optimiser.param_groups] for optimiser in self._optimisers]
+
+    def _adapt(self, model: Any) -> None:
+        tuner = self.tuner
+        tuner.model = tuner.adapt(model)
+        if not isinstance(tuner.model, nn.Module):
+            raise BadParameter(f"adapt must return the model, got {tuner.model!r:.60}")
+        for name, weight in tuner.model.named_parameters():
+            if "pooler" in name.split("."):  # the head does not read the pooler
+                weight.requires_grad_(False)
+
+        tuner.weights = [weight for weight in tuner.model.parameters() if weight.requires_grad]
+        if not tuner.weights and type(tuner) not in (Probe, Frozen):
+            raise BadParameter("adapt has left no weight to train: call requires_grad_() on some")
+        tuner.optimiser = tuner.make_optimiser(tuner.weights) if tuner.weights else None
+        tuner.model.train()
+        for layer in tuner.model.modules():  # a frozen batch normalisation must not learn its statistics
+            if hasattr(layer, "running_mean") and not any(weight.requires_grad for weight in layer.parameters()):
+                layer.eval()
+
+    def train(self, batch: Batch, *, with_curves: bool) -> int:
+        """Train, from the batch's checkpoint if it has one. Return the number of weights that have changed."""
+        if isinstance(self.tuner, Probe):
+            self._fit_probe(self.tuner.c)
+        if not self.tuner.weights:
+            return self.trainable
+
+        steps = len(self.batches)
+        curve_steps = {math.ceil(steps * k / _CURVE_POINTS) for k in range(_CURVE_POINTS + 1)} if with_curves else ()
+        with tempfile.TemporaryFile() as initial:  # a copy in memory would distort the comparison of memory
+            for weight in self.tuner.weights:
+                np.save(initial, _to_bytes(weight))
+            first, losses = self._resume(batch)
+            due_at = time.monotonic() + 3 * checkpoints.EVERY_S
+            for t in range(first, steps + 1):
+                if t:
+                    losses += self.step(t)
+                if t in curve_steps:
+                    batch.log(t, "validation_loss", self.evaluate("validation", _CURVE_ROWS)["loss"])
+                    if losses:
+                        batch.log(t, "training_loss", torch.stack(losses).double().mean())
+                    losses = []
+                if 0 < t < steps and time.monotonic() >= due_at and self._has_known_state:
+                    due_at = self._save_checkpoint(batch, t, losses)
+
+            initial.seek(0)
+            changed = sum(_count_changes(np.load(initial), _to_bytes(weight)) for weight in self.tuner.weights)
+        return changed + sum(weight.numel() for weight in self.head.parameters())
+
+    def step(self, t: int) -> list[Tensor]:
+        """Make step t, from 1. Return the first loss that the method has asked for, if any."""
+        tuner = self.tuner
+        share = rate_at(t - 1, {"steps": tuner.steps, **_SCHEDULE})
+        tuner.t, tuner.lr = t, self.lr * share
+        for optimiser, rates in zip(self._optimisers, self._top_rates, strict=True):
+            for group, rate in zip(optimiser.param_groups, rates, strict=False):  # a method may add groups
+                group["lr"] = rate * share
+
+        inputs = self.task.make_inputs(self.batches[t - 1], self.device)
+        losses: list[Tensor] = []
+        features: list[Tensor] = []
+
+        def compute_loss() -> Tensor:
+            counting = self._count_activations() if t == 1 and not losses else nullcontext()
+            with counting, _seeded(self.dropout_seeds[t - 1], self.device):
+                output = self.task.apply(tuner.model, inputs)
+                loss = _compute_cross_entropy(self.head(output), inputs["targets"])
+            losses.append(loss.detach())
+            if self._head_optimiser:
+                features.append(output.detach())
+            return loss
+
+        tuner.step(compute_loss)
+        if self._head_optimiser and features:  # the same rule under every method, also one without gradients
+            self._head_optimiser.zero_grad()
+            _compute_cross_entropy(self.head(features[0]), inputs["targets"]).backward()
+            self._head_optimiser.step()
+        return losses[:1]
+
+    @torch.no_grad()
+    def evaluate(self, part: str, most_rows: int, model: Any = None) -> dict[str, float]:
+        """Return loss and accuracy on this seed's rows of a part, as means over all targets and not over batches."""
+        model = self.tuner.model if model is None else model
+        modes = {layer: layer.training for layer in model.modules()}
+        model.eval()
+        loss = hits = count = 0.0
+        for rows in self.held_out[part][:most_rows].split(self.batch_size):
+            inputs = self.task.make_inputs(rows, self.device)
+            logits = self.head(self.task.apply(model, inputs))
+            loss += float(_compute_cross_entropy(logits, inputs["targets"], "sum"))
+            hits += int((logits.argmax(-1) == inputs["targets"]).sum())
+            count += int((inputs["targets"] != IGNORED).sum())
+        for layer, is_training in modes.items():
+            layer.train(is_training)
+
+        accuracy = hits / count if math.isfinite(loss) else math.nan
+        return {"loss": loss / count, "accuracy" if self.task.classes else "token_accuracy": accuracy}
+
+    def count_state_bytes(self) -> int:
+        """Count the bytes of the model, the gradients, and all tensors of the method and its optimiser."""
+        return _count_bytes([vars(self.tuner), [weight.grad for weight in self.tuner.weights]], set())
+
+    @contextmanager
+    def _count_activations(self) -> Iterator[None]:
+        seen: set[Any] = set()
+        _count_bytes(self.tuner.model, seen)
+
+        def pack(tensor: Tensor) -> Tensor:
+            self.activation_bytes += _count_bytes(tensor, seen)
+            return tensor.detach()
+
+        with torch.autograd.graph.saved_tensors_hooks(pack, lambda tensor: tensor):
+            yield
+
+    def _fit_probe(self, c: float) -> None:
+        """Fit the head to convergence, on the rows that other methods see. A few steps of Adam would be far worse."""
+        rows = self.batches.unique()
+        with torch.no_grad():
+            inputs = (self.task.make_inputs(some, self.device) for some in rows.split(self.batch_size))
+            features = torch.cat([self.task.apply(self.tuner.model.eval(), some).cpu() for some in inputs]).double()
+        centre = features.mean(0)
+        scale = (features - centre).square().sum(1).mean().sqrt().clamp(min=1e-12)
+        features = (features - centre) / scale
+
+        weight = features.new_zeros(len(self.task.classes), features.shape[1], requires_grad=True)
+        bias = features.new_zeros(len(weight), requires_grad=True)
+        optimiser: Any = torch.optim.LBFGS([weight, bias], max_iter=_PROBE_ITERATIONS, line_search_fn="strong_wolfe")
+
+        def compute_loss() -> Any:
+            optimiser.zero_grad()
+            loss: Any = cross_entropy(features @ weight.T + bias, self.task.y[rows], reduction="sum")
+            loss += weight.square().sum() / (2 * c)
+            loss.backward()
+            return loss
+
+        optimiser.step(compute_loss)
+        self.head.load_state_dict({"weight": weight / scale, "bias": bias - weight @ centre / scale})
+
+    @property
+    def _has_known_state(self) -> bool:
+        """Whether weights, buffers and optimisers are all state. A method's own `step` may keep masks or hooks."""
+        return type(self.tuner).step in (Tuner.step, Peft.step) and getattr(self.tuner, "kind", "") != "adalora"
+
+    def _list_state(self) -> list[Tensor]:
+        return [*self.tuner.weights, *self.tuner.model.buffers(), *self.head.parameters()]
+
+    def _save_checkpoint(self, batch: Batch, t: int, losses: list[Tensor]) -> float:
+        """Write the weights to a file, as `Batch.checkpoint` would copy them in memory. Return the next due time."""
+        started_at = time.monotonic()
+        folder = batch.checkpoint_folder()
+        torch.save([self._list_state(), [each.state_dict() for each in self._optimisers]], folder / f"{t:09}.pt")
+        batch.checkpoint({"t": t, "losses": losses, "activation_bytes": self.activation_bytes})
+        for file in sorted(folder.glob("*.pt"))[:-2]:
+            file.unlink()
+        now = time.monotonic()
+        return now + max(3 * checkpoints.EVERY_S, _CHECKPOINT_SPACING * (now - started_at))
+
+    def _resume(self, batch: Batch) -> tuple[int, list[Tensor]]:
+        """Restore the last checkpoint. Return the next step, and the losses since the last point of the curve."""
+        if (state := batch.resume()) is None:
+            return 0, []
+        file = batch.checkpoint_folder() / f"{state['t']:09}.pt"
+        tensors, optimiser_states = torch.load(file, map_location="cpu", weights_only=True)
+        for tensor, saved in zip(self._list_state(), tensors, strict=True):
+            tensor.data.copy_(saved)
+        for optimiser, optimiser_state in zip(self._optimisers, optimiser_states, strict=True):
+            optimiser.load_state_dict(optimiser_state)
+        self.activation_bytes = state["activation_bytes"]
+        return state["t"] + 1, state["losses"]
+
+
+@contextmanager
+def _seeded(seed: int, device: torch.device) -> Iterator[None]:
+    """Seed the generators of the CPU and of a device for a block, and restore them afterwards."""
+    with torch.random.fork_rng([device] if device.type == "cuda" else []):
+        torch.default_generator.manual_seed(seed)
+        if device.type == "cuda":
+            torch.cuda.manual_seed(seed)
+        yield
+
+
+def _compute_cross_entropy(logits: Tensor, targets: Tensor, reduction: str = "mean") -> Any:
+    return cross_entropy(logits.flatten(0, -2), targets.flatten(), ignore_index=IGNORED, reduction=reduction)
+
+
+def _to_bytes(weight: Tensor) -> Any:
+    """Return the bytes of each entry, (n, bytes), for any dtype."""
+    return weight.detach().cpu().reshape(-1, 1).contiguous().view(torch.uint8).numpy()
+
+
+def _count_changes(before: Any, after: Any) -> int:
+    return int((before != after).any(1).sum()) if before.shape == after.shape else len(after)
+
+
+def _count_bytes(value: Any, seen: set[Any]) -> int:
+    """Count the bytes of the tensors in a value, without the storages in ``seen``, to which they are added."""
+    if isinstance(value, Tensor):
+        if value.layout != torch.strided:  # a sparse tensor has no single storage
+            return _count_bytes([value._indices(), value._values()], seen) if value.is_sparse else 0
+        storage = value.untyped_storage()
+        key, size = ("storage", storage.data_ptr()), storage.nbytes()
+    else:
+        key, size = ("object", id(value)), 0
+    if key in seen:
+        return 0
+    seen.add(key)
+
+    members = vars(value) if isinstance(value, nn.Module | torch.optim.Optimizer) else value
+    members = list(members.values()) if isinstance(members, dict) else members
+    return size + (sum(_count_bytes(member, seen) for member in members) if isinstance(members, list | tuple) else 0)

@@ -1,0 +1,48 @@
+"""The model and data of a fine-tuning task, by location and digest. Nothing here needs torch."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass
+from pathlib import Path
+
+from bandits.errors import BadParameter
+from bandits.neural.images import is_hidden
+
+
+@dataclass(frozen=True)
+class Source:
+    """The parameters of the trial ``fine_tune`` that define its task."""
+
+    model: str
+    weights: str
+    layers: int
+    text: str
+    text_digest: str
+    images: str
+    images_digest: str
+    length: int
+    size: int
+    text_column: str
+    label_column: str
+
+
+def list_files(location: Path) -> list[Path]:
+    """List a file, or the visible files of a folder at any depth, in order."""
+    if location.is_file():
+        return [location]
+    paths = sorted(location.rglob("*"))
+    return [path for path in paths if path.is_file() and not any(map(is_hidden, path.relative_to(location).parts))]
+
+
+def hash_files(option: str, location: str) -> str:
+    """Hash the content of a file, or the names and contents of a folder's files. ``option`` is for the message."""
+    if not Path(location).exists():
+        raise BadParameter(f"{option}: there is no file or folder {location}")
+
+    digest = hashlib.sha256()
+    for path in list_files(Path(location)):
+        digest.update(path.relative_to(location).as_posix().encode())
+        with path.open("rb") as file:
+            digest.update(hashlib.file_digest(file, "sha256").digest())
+    return digest.hexdigest()[:16]

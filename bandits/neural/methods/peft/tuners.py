@@ -1,0 +1,246 @@
+"""Fine-tuning methods in the registry: the base class, the baselines, and peft's methods. Nothing here needs torch."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import re
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache, partial
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
+
+from bandits.errors import BadParameter
+from bandits.neural.errors import UnsuitableMethod
+
+from ..registration import LibraryMethod, RegisteredMethod, register_method
+
+if TYPE_CHECKING:
+    from torch import Tensor
+
+T = TypeVar("T", bound="type[Tuner]")
+
+_VIRTUAL_TOKENS = 8  # of prompt tuning and its relatives, for which peft has no default
+_NEEDS = {  # peft would silently train these as other methods
+    "cpt": "a loss that the model computes itself",
+    "shadow": "a loss that the model computes itself",
+    "eva": "an initialisation from data",
+    "lora_ga": "an initialisation from data",
+    "qalora": "a quantised model",
+}
+
+
+class Tuner:
+    """A fine-tuning method. Override any of the three methods; keyword-only parameters of ``__init__`` are options.
+
+    The trial owns the data, the batches, the schedule, the classification head and the evaluation.
+
+    Attributes:
+        lr: In the class, the middle of the learning rates that are tried. During training, the rate of this step.
+        steps: Number of steps.
+        t: The present step, from 1.
+        model: What `adapt` has returned.
+        weights: The parameters that required gradients after `adapt`.
+        optimiser: What `make_optimiser` has returned.
+    """
+
+    lr: float = 3e-3
+    steps: int
+    t: int
+    model: Any
+    weights: list[Tensor]
+    optimiser: Any
+
+    def adapt(self, model: Any) -> Any:
+        """Take a frozen model of transformers. Return the model, or a wrapper, with the weights to train unfrozen."""
+        return model
+
+    def make_optimiser(self, weights: list[Tensor]) -> Any:
+        """Return a torch optimiser, whose rates the trial schedules; or None, if `step` needs no optimiser."""
+        import torch
+
+        return torch.optim.AdamW(weights, self.lr, weight_decay=0, fused=all(w.is_floating_point() for w in weights))
+
+    def step(self, loss: Callable[[], Tensor]) -> None:
+        """Make one step. ``loss()`` evaluates this step's batch, with the same dropout at every call."""
+        for weight in self.weights:
+            weight.grad = None
+        loss().backward()  # type: ignore[no-untyped-call]
+        self.optimiser.step()
+
+
+def register_tuner(tuner: T) -> T:
+    """Register a fine-tuning method under its name in lower case, for ``bandits run fine_tune --agents +NAME``.
+
+    Args:
+        tuner: A subclass of `Tuner`.
+
+    Returns:
+        The class, unchanged.
+    """
+    if not (isinstance(tuner, type) and issubclass(tuner, Tuner)):
+        raise BadParameter(f"@register_tuner needs a subclass of Tuner, got {tuner!r:.60}")
+
+    method = TunerMethod(name=tuner.__name__.lower(), function=tuner)
+    if clash := {"lr", "steps"}.intersection(method.options):
+        raise BadParameter(
+            f"{tuner.__name__} has the option {min(clash)}, which the trial sets: read self.{min(clash)}"
+        )
+    register_method("tuner", method)
+    return tuner
+
+
+def linear_layers(model: Any) -> dict[str, Any]:
+    """Return the linear layers by name, without an output layer or pooler. GPT-2's ``Conv1D`` is stored transposed."""
+    from torch import nn
+    from transformers.pytorch_utils import Conv1D
+
+    output_layer = model.get_output_embeddings()
+    return {
+        name: layer
+        for name, layer in model.named_modules()
+        if isinstance(layer, nn.Linear | Conv1D) and layer is not output_layer and "pooler" not in name.split(".")
+    }
+
+
+class Probe(Tuner):
+    """Linear probe: logistic regression on frozen features, fitted to convergence.
+
+    Args:
+        c: Inverse weight of the ridge penalty, for centred features whose mean squared norm is 1.
+    """
+
+    def __init__(self, *, c: float = 30.0) -> None:
+        if not isinstance(c, int | float) or not c > 0:
+            raise BadParameter(f"the probe's c must be a positive number, got {c!r:.60}")
+        self.c = c
+
+
+class Frozen(Tuner):
+    """Control: a language model as it is."""
+
+
+class Full(Tuner):
+    """Full fine-tuning: all weights are trained."""
+
+    lr = 1e-4
+
+    def adapt(self, model: Any) -> Any:
+        """Unfreeze all weights."""
+        return model.requires_grad_()
+
+
+class Peft(Tuner):
+    """LoRA, or another method of the library peft, on all linear layers. The fields of its configuration are options.
+
+    Attributes:
+        kind: The method's name in ``peft.PeftType``, in lower case.
+        preset: Fields of the configuration that make a variant, such as DoRA.
+    """
+
+    kind: ClassVar[str] = "lora"
+    preset: ClassVar[Mapping[str, Any]] = {}
+    options: Mapping[str, Any] = {}
+
+    def __init__(self, **options: Any) -> None:
+        self.options = options
+
+    def adapt(self, model: Any) -> Any:
+        """Wrap the model with peft's adapter."""
+        import peft
+        import torch
+        from transformers.pytorch_utils import Conv1D
+
+        options = {**self.preset, **self.options}
+        for name in (self.kind, options.get("init_lora_weights"), "qalora" if options.get("use_qalora") else None):
+            if name in _NEEDS:
+                raise UnsuitableMethod(f"{name} needs {_NEEDS[name]}: write it as a Tuner")
+
+        layers = linear_layers(model)
+        layers = layers or {name: layer for name, layer in model.named_modules() if isinstance(layer, torch.nn.Conv2d)}
+        fields = _list_fields(self.kind)
+        prompt_task = "FEATURE_EXTRACTION" if "num_virtual_tokens" in fields else None
+        seed = int(torch.randint(2**31, ()))  # peft's own seeds are the same in every replication
+        defaults = {
+            "task_type": "CAUSAL_LM" if model.can_generate() else prompt_task,
+            "target_modules": None if self.kind in ("ln_tuning", "trainable_tokens") else list(layers),
+            "feedforward_modules": [],
+            "fan_in_fan_out": any(isinstance(layer, Conv1D) for layer in layers.values()),
+            "total_step": self.steps,
+            "num_virtual_tokens": _VIRTUAL_TOKENS,
+            **{name: seed for name in fields if re.search("(seed|prng_key)$", name)},
+        }
+        defaults = {name: value for name, value in defaults.items() if name in fields}
+        options = {name: list(value) if isinstance(value, tuple) else value for name, value in options.items()}
+        return peft.get_peft_model(model, _find_config_class(self.kind)(**defaults | options))
+
+    def step(self, loss: Callable[[], Tensor]) -> None:
+        """Make a step of AdamW. AdaLoRA adds its penalty, and then reallocates its ranks."""
+        if self.kind != "adalora":
+            super().step(loss)
+            return
+        super().step(lambda: loss() + self._compute_orthogonality_penalty())
+        self.model.base_model.update_and_allocate(self.t - 1)
+
+    def _compute_orthogonality_penalty(self) -> Any:
+        """Return the penalty of AdaLoRA, which peft adds only to a loss that the model computes itself."""
+        import torch
+
+        named = self.model.named_parameters()
+        factors = [w if "lora_A" in name else w.T for name, w in named if "lora_A" in name or "lora_B" in name]
+        gaps = [(factor @ factor.T - torch.eye(len(factor), device=factor.device)).norm() for factor in factors]
+        return self.model.peft_config["default"].orth_reg_weight * sum(gaps) / len(gaps)
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class TunerMethod(RegisteredMethod):
+    """A `Tuner` in the registry."""
+
+    function: type[Tuner]
+
+    def list_candidates(self, parameters: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
+        """List ``tries`` rates such as 0.001, 0.003, 0.01, from the middle outwards, so that the middle wins a tie."""
+        name, middle = ("c", Probe().c) if self.function is Probe else ("lr", self.function.lr)
+        offsets = [(k + 1) // 2 * (1 if k % 2 else -1) for k in range(parameters["tries"])]
+        return [{name: float(f"{10 ** ((round(2 * math.log10(middle)) + k) / 2):.0e}")} for k in offsets]
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class PeftMethod(TunerMethod, LibraryMethod):
+    """A method of peft."""
+
+
+@cache
+def load_peft_methods() -> dict[str, RegisteredMethod]:
+    """Return every method of the installed peft, and the variants of LoRA that its configuration names."""
+    import peft
+
+    fields = _list_fields("lora")
+    switches = [name for name, field in fields.items() if name.startswith("use_") and field.default is False]
+    initialisations = re.findall(r"'(\w+)'", str(fields["init_lora_weights"].type))
+    methods = [
+        *(_declare_peft(name, "lora", init_lora_weights=name) for name in initialisations),
+        *(_declare_peft(name.removeprefix("use_"), "lora", **{name: True}) for name in switches),
+        *(_declare_peft(kind.value.lower(), kind.value.lower()) for kind in peft.PEFT_TYPE_TO_CONFIG_MAPPING),
+    ]
+    return {method.name: method for method in methods}
+
+
+def _declare_peft(name: str, kind: str, **preset: Any) -> PeftMethod:
+    tuner = type(name, (Peft,), {"kind": kind, "preset": preset, "__doc__": Peft.__doc__})
+    return PeftMethod(name=name, function=tuner, list_options=partial(_list_fields, kind))
+
+
+def _find_config_class(kind: str) -> Any:
+    import peft
+
+    return peft.PEFT_TYPE_TO_CONFIG_MAPPING[peft.PeftType(kind.upper())]
+
+
+def _list_fields(kind: str) -> dict[str, Any]:
+    return {field.name: field for field in dataclasses.fields(_find_config_class(kind)) if field.init}
+
+
+register_method("tuner", _declare_peft("lora", "lora"))
+register_method("tuner", TunerMethod(name="full", function=Full))
+register_method("tuner", TunerMethod(name="probe", function=Probe))
+register_method("tuner", TunerMethod(name="frozen", function=Frozen, control=True))

@@ -1,0 +1,236 @@
+"""The usual comparison of parameter-efficient fine-tuning (PEFT), with every method tuned equally.
+
+    bandits run fine_tune --model MODEL --text reviews.csv --plugin mine.py --agents +mine --report
+
+LoRA, full fine-tuning and a linear probe classify texts or images, or model language. ``--agents +dora`` adds any
+method of the library peft. Without ``--model``, a small random transformer learns generated sentences.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Mapping
+from dataclasses import fields
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from bandits import NeuralExperiment, checks, register_experiment, register_trial, run_as_script, trial
+from bandits.errors import BadParameter, in_one_line
+from bandits.neural.errors import UnsuitableMethod
+from bandits.neural.methods.peft.fine_tuning.source import Source, hash_files
+from bandits.neural.methods.peft.tuners import Frozen, PeftMethod, Probe, TunerMethod, load_peft_methods
+from bandits.neural.methods.registration import MethodTrial, RegisteredMethod
+
+if TYPE_CHECKING:
+    from bandits.neural.batch import Batch
+    from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
+    from bandits.simulation.specs import Spec
+
+__all__ = ["EXPERIMENT", "FineTune"]
+
+_checked: set[tuple[Any, ...]] = set()  # methods that have made a step on a task, in this process
+
+
+@register_trial("fine_tune", source="LoRA: Hu et al. (2022); other methods: the library peft")
+class FineTune(MethodTrial):
+    """Fine-tune a transformer with one method, and log accuracy and loss on held-out rows.
+
+    Counts: ``trainable`` weights with the head, and those that have ``changed``; ``state_bytes`` of the model, its
+    gradients and the optimiser; ``activation_bytes`` that the first batch saves for the backward pass.
+
+    Args:
+        method: "lora", "full", "probe", "frozen", any method of peft, or a registered `Tuner`.
+        options: Options of the method, such as ``{"r": 16}``.
+        model: Folder of a model of transformers, or the name of a model that ``hf download`` has fetched.
+        weights: The model's digest, which ``--model`` fills in.
+        layers: Keep only the model's first layers; 0 keeps all.
+        text: A table of texts and labels, a table with the columns prompt and completion, or a text.
+        text_digest: Hash of the text, which is filled in.
+        images: A folder with a subfolder for each class.
+        images_digest: Hash of the images, which is filled in.
+        length: Most tokens of a row; longer rows are cut.
+        size: Side of an image; 0 for the model's own.
+        text_column: Column of the texts.
+        label_column: Column of the labels.
+        steps: Training steps. The rate rises over the first tenth, and falls over the second half.
+        batch_size: Rows of a step.
+        lr: The largest learning rate. By default, a run chooses it on the validation rows.
+        tries: Number of rates among which a run chooses, about a factor of 3 apart.
+        head_lr: The rate of the classification head, under all methods.
+        held_out: Most rows in the evaluation. Each replication draws its own.
+        split: The rows to evaluate on: "test" or "validation".
+    """
+
+    method_kind: ClassVar = "tuner"
+    tuned_by_default: ClassVar = True
+    gpus: ClassVar = 1
+    at_once: ClassVar = 1
+    libraries: ClassVar = ("transformers", "peft")
+    headline: ClassVar = ("accuracy", "loss")
+    larger_is_better: ClassVar = ("accuracy", "token_accuracy")
+    smaller_is_better: ClassVar = ("loss",)
+    counts: ClassVar = ("trainable", "changed", "state_bytes", "activation_bytes")
+    where: ClassVar = {"model": "weights", "text": "text_digest", "images": "images_digest"}
+    task: ClassVar = ("model", "layers", "text", "images", "length", "size", "text_column", "label_column", "split")
+
+    def __init__(
+        self,
+        *,
+        method: str = "lora",
+        options: Mapping[str, Any] | None = None,
+        model: str = "",
+        weights: str = "",
+        layers: int = 0,
+        text: str = "",
+        text_digest: str = "",
+        images: str = "",
+        images_digest: str = "",
+        length: int = 128,
+        size: int = 0,
+        text_column: str = "text",
+        label_column: str = "label",
+        steps: int = 1000,
+        batch_size: int = 16,
+        lr: float | None = None,
+        tries: int = 7,
+        head_lr: float = 0.01,
+        held_out: int = 2000,
+        split: str = "test",
+    ) -> None:
+        given = locals()
+        self._source = Source(**{field.name: given[field.name] for field in fields(Source)})
+        for name, least in {"layers": 0, "length": 4, "size": 0, "steps": 1, "batch_size": 1, "held_out": 1}.items():
+            checks.count(name, given[name], least)
+        checks.whole("tries", tries, 1, 30)
+        checks.positive("lr", lr, most=checks.FLOAT32_MAX, optional=True)
+        checks.positive("head_lr", head_lr, most=checks.FLOAT32_MAX)
+        if text and images:
+            raise BadParameter("give either --text or --images, not both")
+        if (text or images or layers) and not model:
+            raise BadParameter("your own data, and layers, need a pre-trained model: add --model FOLDER")
+
+        self._method: TunerMethod = self.require_method(method)
+        self._options = self._method.check_options(options)
+        self._sizes = {"head_lr": head_lr, "steps": steps, "batch_size": batch_size}
+        self.lr = lr or self._method.function.lr
+        self.steps = steps
+        self.held_out = held_out
+        self.split = checks.choice("split", split, ("test", "validation"))
+
+    @property
+    def control(self) -> bool:
+        """Whether the method trains nothing."""
+        return self._method.control
+
+    @classmethod
+    def load_library_methods(cls) -> Mapping[str, RegisteredMethod]:
+        """Return the methods of peft."""
+        return load_peft_methods()
+
+    @classmethod
+    def resolve(cls, given: Mapping[str, Any]) -> dict[str, Any]:
+        """Fill in the digest of the data. A method without a learning rate gets none, so a sweep makes no copies."""
+        resolved = dict(given)
+        for name in ("text", "images"):
+            if given.get(name) and isinstance(given[name], str) and not given.get(f"{name}_digest"):
+                resolved |= {name: str(Path(given[name]).absolute()), f"{name}_digest": hash_files(name, given[name])}
+        if given.get("method") in ("probe", "frozen") and cls.require_method(given["method"]).function in (
+            Probe,
+            Frozen,
+        ):
+            resolved.pop("lr", None)
+        return resolved
+
+    def check(self) -> None:
+        """Read the data, and let the method make one step, at first on a single layer of the model.
+
+        Raises:
+            UnsuitableMethod: A method of peft does not fit the model.
+            BadParameter: The data do not suit the model, or a user's method fails.
+        """
+        import torch
+
+        from bandits.neural.devices import need_packages
+        from bandits.neural.methods.peft.fine_tuning.tasks import load_task
+        from bandits.neural.pipelines.pretrained import examine
+
+        need_packages("fine_tune", "transformers", "peft", "diffusers")
+        source = self._source
+        if source.model:
+            examine(source.model, source.weights, ("encoder",))
+        task = load_task(source)
+        if (key := (source, self._method.function, repr(self._options))) in _checked:
+            return
+        if source.model and not (source.text or source.images):
+            warnings.warn("generated sentences cannot rank good methods: add --text or --images", stacklevel=1)
+
+        failure: Exception | None = None
+        for layers in (1, 0):  # an option may name a layer that the cut model lacks
+            try:
+                with torch.random.fork_rng([]), warnings.catch_warnings(action="ignore"):
+                    training = self._prepare(task.load_model(layers=layers), 0, batch_size=2)
+                    if training.tuner.weights:
+                        training.step(1)
+            except UnsuitableMethod:
+                raise
+            except Exception as error:
+                failure = error
+            else:
+                _checked.add(key)
+                return
+
+        assert failure is not None
+        try:
+            task.apply(task.load_model(), task.make_inputs(task.parts["train"][:1], torch.device("cpu")))
+        except Exception as error:
+            raise BadParameter(f"'{source.model}' cannot read these data: {in_one_line(error, 200)}") from None
+        if isinstance(self._method, PeftMethod):
+            raise UnsuitableMethod(f"peft fails with {in_one_line(failure, 200)}") from None
+        raise BadParameter(f"{self._method.name} fails in its first step: {in_one_line(failure, 200)}") from failure
+
+    def _prepare(self, model: Any, seed: int, **sizes: Any) -> FineTuning:
+        from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
+        from bandits.neural.methods.peft.fine_tuning.tasks import load_task
+
+        tuner = self._method.function(**self._options)
+        return FineTuning(tuner, model, load_task(self._source), seed, lr=self.lr, **self._sizes | sizes)
+
+    def run(self, batch: Batch) -> None:
+        """Log accuracy or token_accuracy, loss, the counts and, on the test split, learning curves."""
+        from bandits.neural.methods.peft.fine_tuning.files import save_results
+        from bandits.neural.methods.peft.fine_tuning.tasks import load_task
+
+        training = self._prepare(load_task(self._source).load_model().to(batch.device), batch.torch_seed)
+        counts = {"trainable": training.trainable, "changed": training.train(batch, with_curves=self.split == "test")}
+        counts |= {"state_bytes": training.count_state_bytes(), "activation_bytes": training.activation_bytes}
+        for name, value in (training.evaluate(self.split, self.held_out) | counts).items():
+            batch.log(self.steps, name, value)
+        if batch.kept_replications:
+            save_results(training, batch.folder(), self.split, self.held_out)
+
+
+def _declare_trials(**sizes: Any) -> list[Spec]:
+    return [trial("fine_tune", method=name, **sizes).named(name) for name in ("lora", "full", "probe")]
+
+
+PRETRAINED = NeuralExperiment(
+    name="fine_tune",
+    summary="PEFT on your data: LoRA, full fine-tuning, a linear probe and any method of peft, all tuned equally.",
+    trials=_declare_trials(),
+    replications=5,
+    keep=1,
+    smoke={"replications": 5, "trials": _declare_trials(steps=60, tries=5, held_out=400)},
+)
+
+EXPERIMENT = register_experiment(
+    PRETRAINED.replace(
+        pretrained=PRETRAINED,
+        claim="None. This demonstration, a small random transformer on generated sentences, cannot rank good methods: "
+        "add --model, and --text or --images.",
+        trials=_declare_trials(steps=100, tries=5, held_out=400, length=16),
+        smoke={"replications": 5},
+    )
+)
+
+if __name__ == "__main__":
+    run_as_script(EXPERIMENT)

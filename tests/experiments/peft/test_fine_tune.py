@@ -1,0 +1,363 @@
+"""The study `fine_tune`: equality with plain peft, fair splits, kept weights, plug-ins and bad input."""
+
+import json
+import shutil
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+import torch
+from PIL import Image
+from safetensors.torch import load_file
+from torch.nn.functional import cross_entropy
+
+from bandits import load, load_plugin, trial
+from bandits.errors import BadParameter
+from bandits.neural.batch import Batch
+from bandits.neural.errors import UnsuitableMethod
+from bandits.neural.methods.language.encoders import word_tokenizer
+from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
+from bandits.neural.methods.peft.fine_tuning.tasks import load_task, write_sentences
+from bandits.neural.methods.peft.tuners import Tuner, linear_layers, register_tuner
+from bandits.neural.trials import checkpoints
+from bandits.neural.trials.cells import TrialCell
+from bandits.neural.trials.job import TrialJob
+
+peft = pytest.importorskip("peft")
+transformers = pytest.importorskip("transformers")
+
+CPU = torch.device("cpu")
+TASKS = {
+    "labels": {"model": "bert", "text": "labels.csv"},
+    "completions": {"model": "gpt2", "text": "pairs.csv"},
+    "text": {"model": "gpt2", "text": "story.txt"},
+    "images": {"model": "vit", "images": "shapes"},
+}
+SIZES = {"length": 12, "steps": 6, "batch_size": 5, "lr": 0.02, "head_lr": 0.03, "held_out": 23}
+PORTS = {"intrinsic": {}, "lori": {}, "aflora": {}, "flora": {"rank": 4, "every": 2}, "sparsemezo": {}}
+slow = pytest.mark.slow
+
+
+@pytest.fixture(scope="module")
+def inputs(tmp_path_factory):
+    """A folder with three tiny models, which have dropout, and their data."""
+    root = tmp_path_factory.mktemp("inputs")
+    rows = [(text, label) for label, texts in write_sentences(40).items() for text in texts]
+    table = pd.DataFrame(rows[25:], columns=["text", "label"])  # with classes of unequal size
+    table.to_csv(root / "labels.csv", index=False)
+    table.set_axis(["prompt", "completion"], axis=1).to_csv(root / "pairs.csv", index=False)
+    (root / "story.txt").write_text(" ".join(table["text"]))
+    for number, pixels in enumerate(np.random.default_rng(0).integers(0, 128, (45, 10, 14, 3), np.uint8)):
+        (root / f"shapes/{number % 3}").mkdir(parents=True, exist_ok=True)
+        pixels[..., number % 3] += 100
+        Image.fromarray(pixels).save(root / f"shapes/{number % 3}/{number}.png")
+
+    tokenizer = word_tokenizer(table["text"])
+    tokenizer.add_special_tokens({"eos_token": "[END]"})  # and no pad token, as in GPT-2
+    sizes = {"hidden_size": 16, "num_hidden_layers": 2, "num_attention_heads": 2}
+    torch.manual_seed(0)
+    models = {
+        "bert": transformers.BertModel(transformers.BertConfig(vocab_size=40, intermediate_size=24, **sizes)),
+        "gpt2": transformers.GPT2LMHeadModel(transformers.GPT2Config(vocab_size=40, **sizes)),
+        "vit": transformers.ViTModel(transformers.ViTConfig(image_size=8, patch_size=4, intermediate_size=24, **sizes)),
+    }
+    for name, model in models.items():
+        model.save_pretrained(root / name)
+    for name in ("bert", "gpt2"):
+        tokenizer.save_pretrained(root / name)
+    processor = {"image_mean": [0.4, 0.5, 0.6], "image_std": [0.2, 0.3, 0.4], "size": {"height": 8, "width": 8}}
+    (root / "vit/preprocessor_config.json").write_text(json.dumps(processor))
+    return root
+
+
+@pytest.fixture
+def declare(inputs):
+    def declare_trial(task="labels", **changes):
+        paths = {name: str(inputs / path) for name, path in TASKS[task].items()}
+        return trial("fine_tune", **paths | SIZES | changes)
+
+    return declare_trial
+
+
+def play(spec, keep=0):
+    """Return the last value of each metric, and the batch."""
+    batch = Batch(3, [0], CPU, n_kept=keep)
+    torch.manual_seed(1)
+    spec.build().run(batch)
+    return {metric: float(values[0]) for _, metric, values in batch.rows}, batch
+
+
+def prepare(spec):
+    instance = spec.build()
+    torch.manual_seed(1)
+    return instance._prepare(load_task(instance._source).load_model(), Batch(3, [0], CPU).torch_seed)
+
+
+def load_base(spec, folder=None):
+    kind = transformers.AutoModelForCausalLM if "gpt2" in spec.given["model"] else transformers.AutoModel
+    return kind.from_pretrained(folder or spec.given["model"])
+
+
+def compute_plain_loss(model, head, inputs):
+    """Return the loss as users of transformers compute it: for a language model, the model's own."""
+    inputs = dict(inputs)
+    targets = inputs.pop("targets")
+    if head is None:
+        return model(**inputs, labels=inputs["input_ids"], shift_labels=targets.contiguous()).loss
+    hidden = model(**inputs).last_hidden_state
+    mask = inputs.get("attention_mask", torch.ones(hidden.shape[:2]))[..., None]
+    return cross_entropy(head((hidden * mask).sum(1) / mask.sum(1)), targets)
+
+
+@pytest.mark.parametrize("task", TASKS)
+def test_logged_loss_equals_that_of_a_plain_peft_loop(declare, task):
+    spec = declare(task, options={"r": 3, "lora_dropout": 0.2})
+    start = prepare(spec)
+    config = peft.LoraConfig(r=3, lora_dropout=0.2, target_modules="all-linear")
+    config.exclude_modules = ".*pooler.*" if start.task.classes else None
+    config.fan_in_fan_out = not start.task.classes
+    model = peft.get_peft_model(load_base(spec), config).train()
+    peft.set_peft_model_state_dict(model, peft.get_peft_model_state_dict(start.tuner.model))
+    head = start.head if start.task.classes else None
+    groups = [{"params": [weight for weight in model.parameters() if weight.requires_grad]}]
+    groups += [{"params": head.parameters(), "lr": 0.03}] if head else []
+    optimiser = torch.optim.AdamW(groups, 0.02, weight_decay=0)
+    schedule = torch.optim.lr_scheduler.LambdaLR(optimiser, lambda t: min(1, (6 - t) / 3))
+
+    for rows, seed in zip(start.batches, start.dropout_seeds, strict=True):
+        torch.manual_seed(seed)
+        optimiser.zero_grad()
+        compute_plain_loss(model, head, start.task.make_inputs(rows, CPU)).backward()
+        optimiser.step()
+        schedule.step()
+
+    logged, _ = play(spec)
+    test_inputs = start.task.make_inputs(start.held_out["test"][:23], CPU)
+    assert logged["loss"] == pytest.approx(compute_plain_loss(model.eval(), head, test_inputs).item(), rel=1e-5)
+    assert logged["trainable"] == sum(weight.numel() for group in optimiser.param_groups for weight in group["params"])
+
+
+def test_methods_of_a_seed_share_head_batches_and_test_rows(declare):
+    lora, *others = (prepare(declare(method=method)) for method in ("lora", "full", "vera", "probe"))
+
+    for other in others:
+        assert torch.equal(other.batches, lora.batches)
+        assert torch.equal(other.held_out["test"], lora.held_out["test"])
+        assert torch.equal(other.head.weight, lora.head.weight)
+    assert set(lora.batches.flatten().tolist()) <= set(lora.task.parts["train"].tolist())
+
+
+def test_rows_that_the_model_cannot_tell_apart_are_in_one_part_only(declare, inputs, tmp_path):
+    table = pd.read_csv(inputs / "labels.csv")
+    pd.concat([table, table.assign(text=table["text"].str.upper())]).to_csv(tmp_path / "twice.csv", index=False)
+
+    task = prepare(declare(text=str(tmp_path / "twice.csv"), length=6)).task
+
+    rows = torch.cat(list(task.parts.values()))
+    assert len(task.x[rows].unique(dim=0)) == len(rows) == len(task.x.unique(dim=0))
+    sizes = task.y[rows].bincount()
+    assert task.y[task.parts["test"]].bincount().tolist() == (sizes // 5).tolist()
+
+
+def test_only_the_completion_and_the_end_count_and_a_prompt_stays_in_one_part(declare, tmp_path):
+    prompts = [f"{size} {animal}" for size in ("big", "small") for animal in ("dog", "cat", "fox")]
+    rows = [(prompt, completion) for prompt in prompts for completion in ("was sad", "met the horse")]
+    pd.DataFrame(rows, columns=["prompt", "completion"]).to_json(tmp_path / "pairs.jsonl", orient="records", lines=True)
+
+    task = prepare(declare("completions", text=str(tmp_path / "pairs.jsonl"))).task
+
+    assert {task.tokenizer.decode(y[y >= 0]) for y in task.y} == {"was sad [END]", "met the horse [END]"}
+    assert (task.y[:, 1:3] == task.x[:, 2:4]).all()
+    by_part = [{task.tokenizer.decode(x[:2]) for x in task.x[rows]} for rows in task.parts.values()]
+    assert sorted(prompt for part in by_part for prompt in part) == sorted(prompts)
+
+
+def test_probe_equals_logistic_regression_at_convergence(declare):
+    from sklearn.linear_model import LogisticRegression
+
+    training = prepare(declare(method="probe", options={"c": 7.0}, steps=12))
+    training.train(Batch(3, [0], CPU), with_curves=False)
+
+    seen = training.task.make_inputs(training.batches.unique(), CPU)
+    features = training.task.apply(training.tuner.model, seen)
+    scaled = (features - features.mean(0)) / features.var(0, correction=0).sum().sqrt()
+    expected = LogisticRegression(C=7.0, tol=1e-10, max_iter=5000).fit(scaled.double(), seen["targets"])
+    assert np.allclose(training.head(features).softmax(1).detach(), expected.predict_proba(scaled), atol=1e-3)
+
+
+@pytest.mark.parametrize(
+    ("task", "method", "form"),
+    [
+        ("labels", "lora", "adapter"),
+        ("completions", "full", "model"),
+        ("labels", "aflora", "model"),
+        pytest.param("images", "dora", "adapter", marks=slow),
+        pytest.param("text", "vera", "adapter", marks=slow),
+        pytest.param("labels", "pissa", "adapter", marks=slow),
+        pytest.param("labels", "adalora", "adapter", marks=slow),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:The following rank_pattern keys")  # peft, on loading its own AdaLoRA
+def test_kept_weights_give_the_logged_loss_with_plain_libraries(declare, task, method, form):
+    load_plugin(Path(__file__).with_name("ported_tuners.py"))
+    spec = declare(task, method=method)
+
+    logged, batch = play(spec, keep=1)
+
+    folder = batch.folder()
+    if form == "adapter":
+        model = peft.PeftModel.from_pretrained(load_base(spec), folder / "adapter")
+    else:
+        model = load_base(spec, folder / "model")
+    head = None
+    if task in ("labels", "images"):
+        head = torch.nn.Linear(16, len(json.loads((folder / "classes.json").read_text())))
+        head.load_state_dict(load_file(folder / "head.safetensors"))
+    loss = compute_plain_loss(model.eval(), head, load_file(folder / "test.safetensors"))
+    assert loss.item() == pytest.approx(logged["loss"], rel=1e-4)
+
+
+def test_adapter_that_would_load_as_another_model_is_merged(declare):
+    _, batch = play(declare(options={"init_lora_weights": "pissa_niter_1", "r": 2}, lr=0.1), keep=1)
+
+    assert {"model"} == {"adapter", "model"} & {path.name for path in batch.folder().iterdir()}
+
+
+@pytest.mark.parametrize("method", PORTS)
+def test_methods_of_papers_train_as_plug_ins(declare, method):
+    load_plugin(Path(__file__).with_name("ported_tuners.py"))
+    spec = declare("text", method=method, options=PORTS[method], lr=1e-4 if method == "sparsemezo" else 0.01, steps=10)
+    spec.build().check()
+
+    logged, batch = play(spec)
+
+    before = next(values[0] for step, metric, values in batch.rows if (step, metric) == (0, "validation_loss"))
+    assert logged["validation_loss"] != before
+    assert 0 < logged["changed"] <= logged["trainable"]
+    if method == "lori":
+        assert logged["changed"] == pytest.approx(0.1 * logged["trainable"], rel=0.02)
+    assert (logged["activation_bytes"] == 0) == (method == "sparsemezo")
+
+
+def test_full_fine_tuning_holds_four_copies_of_its_weights(declare):
+    full, frozen = (play(declare("text", method=method))[0] for method in ("full", "frozen"))
+
+    assert frozen["state_bytes"] == 4 * full["trainable"]
+    assert full["state_bytes"] == pytest.approx(4 * frozen["state_bytes"], rel=0.001)
+
+
+def test_peft_gets_another_seed_in_each_replication(declare):
+    spec = declare(method="vera")
+    keys = {prepare(spec).tuner.model.peft_config["default"].projection_prng_key}
+    instance = spec.build()
+    training = instance._prepare(load_task(instance._source).load_model(), 4)
+
+    assert training.tuner.model.peft_config["default"].projection_prng_key not in keys
+
+
+def test_killed_training_goes_on_from_its_checkpoint_bit_for_bit(declare, monkeypatch, own_cache):
+    monkeypatch.setattr(checkpoints, "EVERY_S", 0.0)
+    monkeypatch.setattr("bandits.neural.methods.peft.fine_tuning.loop._CHECKPOINT_SPACING", 0)
+    monkeypatch.setattr(checkpoints, "_MAX_TIME_SHARE", float("inf"))
+    job = TrialJob(TrialCell(declare(steps=12), 3, 1))
+    whole = job.run(0, 1)
+    steps = []
+    step = FineTuning.step
+
+    def die_once(self, t):
+        steps.append(t)
+        if steps == list(range(1, 8)):
+            raise RuntimeError("killed")
+        return step(self, t)
+
+    monkeypatch.setattr(FineTuning, "step", die_once)
+    with pytest.raises(Exception, match="killed"):
+        job.run(0, 1)
+
+    assert job.run(0, 1).rows.equals(whole.rows)
+    assert steps == [*range(1, 8), *range(7, 13)]
+
+
+@pytest.mark.parametrize(
+    ("task", "method"),
+    [("labels", "lora"), *(pytest.param(*pair, marks=slow) for pair in [("text", "full"), ("images", "probe")])],
+)
+def test_trial_runs_on_a_gpu(declare, gpu, task, method):
+    output = TrialJob(TrialCell(declare(task, method=method), 3, 1, keep=1), "cuda").run(0, 1)
+
+    assert output.facts["device"].startswith("cuda")
+    assert not output.facts["notes"]
+    assert np.isfinite(output.rows["value"].to_numpy()).all()
+
+
+@pytest.mark.parametrize(
+    ("task", "method", "reason"),
+    [("text", "oft", "peft fails with"), ("text", "probe", "frozen"), ("labels", "eva", "initialisation from data")],
+)
+def test_method_that_does_not_fit_is_unsuitable(declare, task, method, reason):
+    with pytest.raises(UnsuitableMethod, match=reason):
+        declare(task, method=method).build().check()
+
+
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"text": "one.csv"}, "has only the label 'dog'"),
+        ({"text": "unlabelled.csv"}, r"'label'.*label_column=NAME"),
+        ({"text": "missing.csv"}, "there is no file or folder"),
+        ({"text": "short.txt"}, "does not predict the next token"),
+        ({"text": "short.txt", "model": "gpt2"}, "0 different passages"),
+        ({"model": "no_tokeniser"}, "has no tokeniser"),
+        ({"model": ""}, "add --model"),
+        ({"length": 600}, "at most 512 tokens"),
+        ({"text": "", "images": "shapes"}, "give a model of images"),
+        ({"text": "", "images": "shapes/0", "model": "vit"}, "a subfolder for each of at least two classes"),
+        ({"text": "", "images": "shapes", "model": "vit", "size": 12}, "cannot read these data"),
+        ({"method": "dorra"}, "Did you mean 'dora'"),
+        ({"method": "vera", "options": {"rank": 4}}, "vera takes no option 'rank'"),
+        ({"method": "idle"}, "idle fails in its first step.*no weight to train"),
+    ],
+)
+def test_bad_input_gets_one_line_before_any_training(declare, inputs, tmp_path, monkeypatch, changes, message):
+    shutil.copytree(inputs, tmp_path, dirs_exist_ok=True)
+    shutil.copytree(inputs / "bert", tmp_path / "no_tokeniser", ignore=shutil.ignore_patterns("tokenizer*"))
+    monkeypatch.chdir(tmp_path)
+    table = pd.read_csv("labels.csv")
+    table.assign(label="dog").to_csv("one.csv", index=False)
+    table.rename(columns={"label": "animal"}).to_csv("unlabelled.csv", index=False)
+    Path("short.txt").write_text("the dog")
+    register_tuner(type("Idle", (Tuner,), {}))
+
+    with pytest.raises(BadParameter, match=message) as caught:
+        declare(**changes).build().check()
+    assert "\n" not in str(caught.value)
+
+
+def test_study_tunes_every_method_equally_on_validation_rows(bandits, inputs):
+    @register_tuner
+    class BitFit(Tuner):
+        lr = 0.02
+
+        def adapt(self, model):
+            for layer in linear_layers(model).values():
+                layer.bias.requires_grad_()
+            return model
+
+    command = ["run", "fine_tune", "--model", inputs / "bert", "--text", inputs / "labels.csv", "--out", "run"]
+    command += ["--agents", "lora,probe", "--agents", "+bitfit,cpt", "--replications", 2, "--keep", 0]
+
+    result = bandits(*command, "--set", "*.steps=5", "--set", "*.tries=2", "--pdb", "--quiet")
+
+    assert result.code == 0, result.err
+    assert result.err.count("left out") == 1
+    assert result.out.count("best of 2 settings") == 3
+    tuning, log = load("run/tuning"), load("run")
+    assert [facts.parameters["lr"] for facts in tuning.trials] == [0.003, 0.01, None, None, 0.03, 0.1]
+    assert {facts.parameters["split"] for facts in tuning.trials} == {"validation"}
+    assert [(facts.trial, facts.parameters["split"]) for facts in log.trials] == [
+        (name, "test") for name in ("lora", "probe", "bitfit")
+    ]
+    accuracies, losses = (tuning.summary(metric=name)["mean"].to_numpy()[4:] for name in ("accuracy", "loss"))
+    assert log.trials[2].parameters["lr"] == min(zip(-accuracies, losses, (0.03, 0.1), strict=True))[2]
+    assert set(log.compare("accuracy")[["agent", "other"]].to_numpy().ravel()) == {"lora", "probe", "bitfit"}
