@@ -1,6 +1,6 @@
 """Stress test of the recommended agents: random instances, crossed with what users vary, beside simple controls.
 
-    python benchmarks/regret/stress.py [SETTING]... [--seed N] [--only CONDITION]... [--immediate] [--all]
+    python benchmarks/regret/stress.py [SETTING]... [--seed N] [--only CONDITION]... [--immediate] [--all] [--stuck]
 
 Every replication draws its own instance from the seed. A condition changes the reward law, the rates, the scale, the
 noise, the size or the ties, and is played with each kind of feedback. For each recommended agent the script prints the
@@ -10,8 +10,8 @@ are tuned for each cell on another seed, and KL-UCB for the rounds that remain, 
 recommended agents are never tuned. Contextual controls get standardised features. A setting's further agents have a
 row only for the strongest kind; ``--all`` prints every cell.
 
-Means of few replications miss rare long mistakes. So a second table has the share of many replications that are
-*stuck* in the condition "adverts": they lose 90 % of the smallest gap, or more, in the mean round of the second half.
+Means of few replications miss rare long mistakes. So ``--stuck`` prints the share of many replications that are
+*stuck* on skewed rewards: they lose 90 % of the smallest gap, or more, in the mean round of the second half.
 """
 
 import argparse
@@ -42,7 +42,6 @@ from bandits.simulation.specs import Spec
 SEED = 8200  # had no part in the design of any agent
 QUANTILE = 0.99
 SLOW_AGENTS = ("stacked_ucb",)  # play with immediate feedback only
-ADVERTS = "adverts"  # the condition with skewed two-point rewards
 STUCK_HORIZON = 10_000
 STUCK_REPLICATIONS = {"stacked_ucb": 100, "hashed_ucb": 100}  # for other agents, 1,000
 LATE_REWARDS = {"immediate": {}, "delay 100": {"delay": 100}, "batches of 200": {"batch_every": 200}}
@@ -62,6 +61,7 @@ class Setting(NamedTuple):
     conditions: dict[str, tuple[Spec, float]]
     feedback: dict[str, dict]
     sample: Sample
+    adverts: Spec  # the instance of --stuck
     horizon_control: str | None = None
     for_controls: dict | None = None  # parameters of the environment that only the controls get
 
@@ -171,16 +171,14 @@ class StressAdverts:
 
     Args:
         has_context: Show a uniform feature that says nothing of the rewards.
-        standardised: The feature has the variance 1.
     """
 
     costs = np.array([[0.1], [0.2], [0.3], [0.4], [0.5]])
     rates = np.array([[0.02], [0.03], [0.05], [0.1], [0.06]])
     smallest_gap = 0.4
 
-    def __init__(self, streams, *, has_context: bool = False, standardised: bool = False):
+    def __init__(self, streams, *, has_context: bool = False):
         self.streams = streams
-        self.unit = 3.0**0.5 if standardised else 1.0
         self.means = np.repeat(10.0 * self.rates - self.costs, streams.size, axis=1)
         context = Context(n_features=2, per_arm=False) if has_context else None
         self.problem = Problem(n_arms=5, context=context, reward_range=(-0.5, 9.9))
@@ -188,12 +186,12 @@ class StressAdverts:
     def observe(self, t):
         if self.problem.context is None:
             return None
-        return np.vstack([self.unit * (2.0 * self.streams.context.uniform(t) - 1.0), np.ones(self.streams.size)])
+        return np.vstack([self.streams.context.uniform(t), np.ones(self.streams.size)])
 
     def outcomes(self, t):
         return self.means, 10.0 * (self.streams.reward.uniforms(t, 5) < self.rates) - self.costs
 
-    def step(self, t, action):
+    def step(self, t, action, reward=None):
         return play_outcomes(*self.outcomes(t), action)
 
 
@@ -209,6 +207,7 @@ def build_side_information(seed):
     def on_graph(name, n_arms=12, **parameters):
         return environment(f"{name}_side_observations", graph=draw_graph(n_arms), **parameters)
 
+    adverts = environment("graph_feedback", of=environment("stress_adverts"), graph=[[0, 1]])
     conditions = {
         "Gaussian": (on_graph("gaussian", prior="uniform"), 1.0),
         "little noise": (on_graph("gaussian", prior="uniform", sigma=0.05), 0.05),
@@ -223,12 +222,12 @@ def build_side_information(seed):
         "rates near 1": (on_graph("bernoulli", prior="uniform:0.95,1"), 0.15),
         "bounded scores": (environment("graph_feedback", of=environment("stress_scores"), graph=draw_graph()), 0.05),
         "unequal noise": (environment("graph_feedback", of=build_unequal_noise(12), graph=draw_graph()), 1.0),
-        ADVERTS: (environment("graph_feedback", of=environment("stress_adverts"), graph=[[0, 1]]), 2.0),
+        "adverts": (adverts, 2.0),
     }
     controls = ("lp_thompson", "pooled_thompson", "thompson_gaussian", "thompson_beta")
     recommended = (agent("horizon_index"), agent("information_index"), agent("information_index", exploration="light"))
     sample = Sample(4000, 48, seed)
-    return Setting(recommended, controls, SIDE_FAMILIES, conditions, LATE_REWARDS, sample, "horizon_kl_ucb_n")
+    return Setting(recommended, controls, SIDE_FAMILIES, conditions, LATE_REWARDS, sample, adverts, "horizon_kl_ucb_n")
 
 
 def build_multi_agent(seed):
@@ -238,6 +237,7 @@ def build_multi_agent(seed):
 
     karate_club = networkx.Graph(networkx.karate_club_graph().edges)  # without weights
     tied = np.random.default_rng(seed).permuted(np.tile([0.8, 0.8, 0.5, 0.5, 0.5, 0.2], (3, 1)), axis=1)
+    adverts = environment("multi_agent", of=environment("stress_adverts"), n_learners=3)
     conditions = {
         "Bernoulli": (team(), 0.5),
         "rates near 0": (team(prior="uniform:0,0.05"), 0.15),
@@ -251,12 +251,14 @@ def build_multi_agent(seed):
         "ties": (environment("collaborative", n_learners=12, means=tied), 0.5),
         "one bandit, karate club": (team(n_learners=34, n_bandits=1, network=karate_club), 0.5),
         "unequal noise": (environment("multi_agent", of=build_unequal_noise(10), n_learners=12, n_bandits=3), 1.0),
-        ADVERTS: (environment("multi_agent", of=environment("stress_adverts"), n_learners=3), 2.0),
+        "adverts": (adverts, 2.0),
     }
     controls = ("thompson_beta", "thompson_gaussian", "gossip", "consensus_thompson")
     recommended = (agent("sharing_ucb"), agent("clustered_thompson"))
     sample = Sample(2000, 16, seed)
-    return Setting(recommended, controls, MULTI_AGENT_FAMILIES, conditions, LATE_MESSAGES, sample, "horizon_kl_ucb")
+    return Setting(
+        recommended, controls, MULTI_AGENT_FAMILIES, conditions, LATE_MESSAGES, sample, adverts, "horizon_kl_ucb"
+    )
 
 
 def build_contextual(seed):
@@ -276,7 +278,7 @@ def build_contextual(seed):
         "arms far apart": ({"context_share": 0.3, "sd": 0.1}, 0.1),
     }
     conditions = {name: (environment("stress_contexts", **given), noise) for name, (given, noise) in changes.items()}
-    conditions[ADVERTS] = (environment("stress_adverts", has_context=True), 2.0)
+    adverts = environment("stress_adverts", has_context=True)
     recommended = (
         agent("linucb_auto"),
         agent("linucb_auto", prior="fitted"),
@@ -287,7 +289,7 @@ def build_contextual(seed):
     families = (*CONTEXTUAL_FAMILIES, lambda width: agent("moss", scale=width))  # which ignores the context
     sample = Sample(2000, 16, seed)
     return Setting(
-        recommended, controls, families, conditions, LATE_REWARDS, sample, for_controls={"standardised": True}
+        recommended, controls, families, conditions, LATE_REWARDS, sample, adverts, for_controls={"standardised": True}
     )
 
 
@@ -321,8 +323,8 @@ def measure_cells(setting):
 
 
 def summarise_stuck(setting, player):
-    """Return the second table's row for an agent. In a team, the mean regret of the learners counts."""
-    instance, _ = setting.conditions[ADVERTS]
+    """Return an agent's row of ``--stuck``. In a team, the mean regret of the learners counts."""
+    instance = setting.adverts
     replications = STUCK_REPLICATIONS.get(player.name, 1000)
     rounds = [STUCK_HORIZON // 2, STUCK_HORIZON]
     sizes = {"horizon": STUCK_HORIZON, "replications": replications, "checkpoints": rounds}
@@ -360,11 +362,18 @@ def main():
     parser.add_argument("--only", action="append", metavar="CONDITION", help="play only this condition; repeatable")
     parser.add_argument("--immediate", action="store_true", help="play only with immediate feedback")
     parser.add_argument("--all", action="store_true", help="print every cell")
+    parser.add_argument("--stuck", action="store_true", help="print the share of stuck replications instead")
     options = parser.parse_args()
+
+    if options.stuck:
+        print("| agent | regret | stuck |\n|---|--:|--:|")
+        for setting in (SETTINGS[name](options.seed) for name in options.settings):
+            for player in (one for one in setting.recommended if one.label in RECOMMENDED_AGENTS):
+                print(summarise_stuck(setting, player), flush=True)
+        return
 
     print(f"| agent | controls | median ratio | cells won, lost | {100 * QUANTILE:g} % quantile | worst ratio |")
     print("|---|---|--:|--:|--:|---|")
-    stuck_rows = []
     for name in options.settings:
         rows = {}
         setting = SETTINGS[name](options.seed)
@@ -381,13 +390,6 @@ def main():
         first, *further = ([*by_kind.values()] for by_kind in rows.values())
         for cells in (*first, *(kinds[-1] for kinds in further)):
             print(summarise_cells(cells), flush=True)
-        if ADVERTS in setting.conditions:
-            stuck_rows += [
-                summarise_stuck(setting, one) for one in setting.recommended if one.name in RECOMMENDED_AGENTS
-            ]
-
-    if stuck_rows:
-        print("\n| agent | regret | stuck |\n|---|--:|--:|", *stuck_rows, sep="\n")
 
 
 if __name__ == "__main__":

@@ -264,7 +264,7 @@ FEEDBACK = {
     "personalised federation": Instance(partial(build_federation, own_share=0.2), (), {}),
     "trap": Instance(build_trap, (), {}),
     "costs": Instance(list_arms("budget", "means", [0.9, 0.6, 0.5], budget=60.0, costs=[1.0, 0.1, 0.9]), (), {}),
-    "collisions": INSTANCES["channels"]._replace(changes={}),
+    "collisions": INSTANCES["channels"]._replace(changes={}, horizon=3000),
     "random edges": Instance(
         lambda change: add_cycle(build_clicks, change).with_parameters(edge_probability=0.3), (), {}
     ),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import warnings
 from contextlib import suppress
 
@@ -16,17 +15,12 @@ from bandits.registry import entries
 from bandits.runs import start
 from bandits.simulation.cells.assumptions.table import ALL_LEARNERS, TABLE
 from laws.instances import PATH, Change, Totals, add_cycle, build_federation, build_graph, build_trap, build_treatments
-from laws.verdicts import AGENTS, judge
+from laws.verdicts import AGENTS, judge, read_notes
 
 RARE = environment("bernoulli", means=[0.01, 0.03, 0.005])
+CHANNELS = environment("channels", n_players=2, means=[0.9, 0.5, 0.2])
 NEW_FEATURES = environment("linear", n_arms=5, n_features=3)
 STEADY = environment("arms", family="clipped_gaussian", means=[0.7, 0.75, 0.6], sd=0.03)
-
-
-def read_notes(instance, player, **options):
-    study = Experiment(name="notes", environments=[instance], agents=[player], horizon=500, replications=2, **options)
-    (row,), _ = study.describe(study.cells())
-    return list(json.loads(row["assumptions"] or "{}").values())
 
 
 def test_table_names_only_registered_agents():
@@ -47,6 +41,7 @@ def test_table_names_only_registered_agents():
         (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "nor a noise level: use rb_sda"),
         (environment("bernoulli", means=[0.3, 0.7, 0.4], delay=200), "ids", "no reward arrives for 200 of 500"),
         (NEW_FEATURES.with_parameters(link="logistic"), "gp_thompson", "ignores its features: use linucb_auto"),
+        (CHANNELS, "ucb1", "collide: use mc_top_m"),
         (NEW_FEATURES, "imed", "new features in every round"),
         (build_trap(Change()), "linucb_auto", "decides the next state: use psrl"),
         (build_federation(Change()), "sharing_ucb", "own_share=0 measures"),
@@ -72,6 +67,8 @@ def test_note_names_the_breach_and_the_remedy(instance, player, words):
         (build_graph(PATH, Change()), "exp3_set", {}),
         (environment("ranking", attraction=[0.001, 0.002, 0.001], n_places=2), "cts", {}),
         (build_federation(Change()), "centralised", {}),
+        (CHANNELS, agent("ucb1", tie="random"), {}),
+        (environment("failures"), agent("gp_ucb", center=0.1, spread=0.3, scale=0.3), {}),
         (NEW_FEATURES.with_parameters(sd=30.0, parameter_norm=50.0), "linucb", {}),
         (NEW_FEATURES.with_parameters(sd=0.01, parameter_norm=0.02), "linucb", {}),
     ],

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import warnings
 from collections.abc import Iterator
 from functools import cache
@@ -9,7 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from bandits import agent, simulate
+from bandits import Experiment, agent, simulate
 from bandits.errors import UnsupportedProblem
 from bandits.registry import entries, lookup
 from bandits.simulation.specs import Spec
@@ -74,6 +75,13 @@ def list_instances(player: Spec) -> list[str]:
     """Return the names of the instances of an agent's setting."""
     setting = lookup("agent", player.name).origin.split(".")[2]
     return [name for name, instance in INSTANCES.items() if {setting, player.name} & {*instance.settings}]
+
+
+def read_notes(instance: Spec, player: Spec | str, **options: bool) -> list[str]:
+    """Return the notes of a pair, without playing."""
+    study = Experiment(name="notes", environments=[instance], agents=[player], horizon=500, replications=2, **options)
+    (row,), _ = study.describe(study.cells())
+    return list(json.loads(row["assumptions"] or "{}").values())
 
 
 def play(player: Spec, instance: Instance, change: Change) -> Outcome | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import warnings
 from contextlib import suppress
+from dataclasses import replace
 from functools import cache, cached_property
 from typing import NamedTuple
 
@@ -12,6 +13,7 @@ import numpy as np
 from ....numerics.streams import Streams
 from ....protocol import Environment, Feedback, FloatArray, IntArray, Problem
 from ...cell import Cell
+from ...specs import Spec
 from ..refusals import can_play
 
 _ROUNDS = 64
@@ -108,6 +110,20 @@ class InstanceFacts:
             return False
         steps = np.diff(self.sample.gaps.mean(axis=1))
         return bool((steps >= 0.0).all() or (steps <= 0.0).all())
+
+    def do_copies_agree(self, agent: Spec) -> bool:
+        """Return whether all learners choose the same arm in every round, long after they have tried each arm."""
+        streams = Streams(0, _REPLICATIONS, _FIRST_REPLICATION)
+        with suppress(Exception), warnings.catch_warnings(action="ignore"):  # the run reports both
+            environment = self.cell.build_environment(streams)
+            player = replace(self.cell, agent=agent).build_agent(environment, streams)
+            for t in range(1, min(_ROUNDS + self.problem.n_arms, self.cell.horizon) + 1):
+                action = player.act(t, environment.observe(t))
+                if (action != action[0]).any():
+                    return False
+                player.update(t, action, environment.step(t, action))
+            return True
+        return False
 
 
 def _play_arms_in_turn(environment: Environment, rounds: int) -> Sample:

@@ -81,7 +81,8 @@ def _find_budgets(facts: InstanceFacts) -> str | None:
 
 
 def _find_collisions(facts: InstanceFacts) -> str | None:
-    return "players on one channel collide" if facts.cell.environment.name == "channels" else None
+    has_channels = facts.cell.environment.name == "channels" and (facts.problem.n_learners or 1) > 1
+    return "its copies make the same choices, and collide" if has_channels else None
 
 
 def _find_mixed_objective(facts: InstanceFacts) -> str | None:

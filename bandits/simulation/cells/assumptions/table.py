@@ -94,6 +94,11 @@ def _pools_objective(agent: Spec, facts: InstanceFacts) -> bool:
     return design is not None and design.has_common_objective and agent.name in _POOLING.split()
 
 
+def _plays_apart(agent: Spec, facts: InstanceFacts) -> bool:
+    """Exempt agents whose copies draw apart: on channels, such selfish players do well."""
+    return rules.NO_COLLISIONS.find_breach(facts) is None or not facts.do_copies_agree(agent)
+
+
 def _has_positions(agent: Spec, facts: InstanceFacts) -> bool:
     context = facts.problem.context
     has_positions = _sets("positions")(agent, facts) or facts.problem.arm_values is not None
@@ -105,7 +110,7 @@ _POOLED_UCB = "pooled_ucb ucb_n ucb_max_n"
 _POOLING = "centralised centralised_ucb consensus_thompson consensus_ucb dducb dis_linucb full_sharing"
 _FOR_UNIT_INTERVAL = (
     "exp3 exp3_ix exp3_s tsallis_inf exp3_set exp3_g thompson_beta delayed_thompson discounted_thompson gittins ids "
-    "bayes_optimal glr_kl_ucb ucb_chernoff consensus_thompson"
+    "glr_kl_ucb ucb_chernoff consensus_thompson"
 )
 _TRY_EACH_ARM = (
     "bayes_ucb boltzmann_gumbel conversion_ucb d_ucb delayed_ucb dmed epsilon_greedy etc gittins glr_kl_ucb imed "
@@ -123,7 +128,7 @@ TABLE = (
     Row(rules.NO_FEATURES, "gp_ei gp_kg gp_thompson gp_ucb", "linucb_auto", _has_positions),
     Row(rules.LASTING_ARMS, ALL_LEARNERS, "linucb_auto", _READS_CONTEXTS),
     Row(rules.FREE_PLAYS, ALL_LEARNERS, "thompson_lp", _is_from("knapsacks")),
-    Row(rules.NO_COLLISIONS, ALL_LEARNERS, "mc_top_m", _is_from("multi_agent")),
+    Row(rules.NO_COLLISIONS, ALL_LEARNERS, "mc_top_m", _plays_apart),
     Row(rules.OWN_OBJECTIVE, ALL_LEARNERS, None, _pools_objective),
     # the level of the rewards
     Row(rules.UNIT_MEANS, "exp3_set exp3_g", "ucb_n"),
@@ -138,6 +143,7 @@ TABLE = (
     Row(rules.DECLARED_SCALE, "softmax", "rb_sda", _sets("temperature")),
     Row(rules.DECLARED_SCALE, "etc", "rb_sda", _sets("m")),
     Row(rules.FULL_RANGE, _FOR_UNIT_INTERVAL, "horizon_index"),
+    Row(rules.FULL_RANGE, "bayes_optimal"),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, "exp3_set exp3_g", "ucb_n", _sets("eta")),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, _LINUCB, "linucb_auto", _follows_unit),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
@@ -146,27 +152,29 @@ TABLE = (
     Row(rules.CLOSE_UNIT_SCALE, "softmax", "imed", _sets("temperature")),
     Row(rules.CLOSE_UNIT_SCALE, "gradient_bandit", "imed", _sets("rate")),
     Row(rules.UNIT_SCALE, "epsilon_greedy_lp", "ucb_n", _sets("c")),
-    Row(rules.UNIT_SCALE, "club", "linucb_auto", _sets("alpha2")),
+    Row(rules.UNIT_SCALE, "club", None, _sets("alpha2")),
     Row(rules.UNIT_SCALE, "g_optimal", None, _needs_no_accuracy),
-    Row(rules.UNIT_SCALE, "net_elimination", "linucb_auto", _sets("epsilon")),
-    Row(rules.UNIT_WIDTH, _LINUCB, "linucb_auto", _sets("alpha")),
+    Row(rules.UNIT_SCALE, "net_elimination", None, _sets("epsilon")),
+    Row(rules.UNIT_WIDTH, _LINUCB, None, _sets("alpha")),
     Row(rules.UNIT_WIDTH, "gp_ucb gp_thompson", None, _sets("scale", "center", "spread")),
     Row(rules.NOISE_OF_CLICKS, "information_index", "horizon_index"),
     Row(rules.NOISE_OF_CLICKS, "sharing_ucb clustered_thompson structured_index"),
-    Row(rules.EQUAL_NOISE, "ucb_lp", "pooled_ucb", _sets("scale")),
+    Row(rules.EQUAL_NOISE, "ucb_lp", None, _sets("scale")),
     Row(rules.UNIT_INTERVAL, "ucb_n ucb_max_n", None, _sets("scale")),
-    Row(rules.EQUAL_NOISE, f"{_LINUCB} club dis_linucb", "linucb_auto", _sets("alpha")),
+    Row(rules.EQUAL_NOISE, f"{_LINUCB} club", "linucb_auto", _sets("alpha")),
+    Row(rules.EQUAL_NOISE, "dis_linucb", None, _sets("alpha")),
     Row(rules.EQUAL_NOISE, "lin_ts d_lin_ts oful", "lin_ts_auto", _sets("scale")),
     # the numbering of the arms
     Row(rules.RARE_TIES, f"epsilon_greedy {_POOLED_UCB}", _RANDOM_TIES, _has_random_ties),
-    Row(rules.RARE_TIES, "epsilon_greedy_linear each_observation", RANDOM_ORDER),
+    Row(rules.RARE_TIES, "epsilon_greedy_linear", RANDOM_ORDER),
+    Row(rules.RARE_TIES, "each_observation"),
     Row(rules.EARLY_REWARDS, "epsilon_greedy gp_ei gp_ucb sw_ucb", _RANDOM_TIES, _has_random_ties),
     Row(rules.EARLY_REWARDS, "gittins ids", RANDOM_ORDER),
     Row(rules.FEW_ARMS, _TRY_EACH_ARM, RANDOM_ORDER, _has_random_ties),
     Row(rules.MANY_EPISODES, "ucbvi", "ucbvi_practical", _sets("c")),
     Row(rules.OPTIMISTIC_START, "club dis_linucb", _SMALL_RIDGE, _sets("ridge", "alpha")),
     Row(rules.ONE_BANDIT, "gosine gosine_async", "sharing_ucb"),
-    Row(rules.UNIQUE_OBSERVERS, "exp3_g", RANDOM_ORDER),
+    Row(rules.UNIQUE_OBSERVERS, "exp3_g"),
     Row(rules.UNSORTED_ARMS, "cucb escb dueling_elimination epsilon_greedy_linear", RANDOM_ORDER),
     Row(rules.UNSORTED_ARMS, "gp_kg", _RANDOM_TIES, _has_random_ties),
     Row(rules.EVEN_STICKY_SETS, "gossip", {"sticky": "random"}, _has_random_sticky_sets),
