@@ -15,7 +15,8 @@ from ..analysis.results.grouping import group_by
 from ..simulation.declaring.values import format_parameters
 from ..simulation.specs import Spec, compute_key
 from .experiment import NeuralExperiment
-from .methods.registration import MethodTrial, RegisteredMethod
+from .methods.registration import RegisteredMethod
+from .trials.tuning_settings import find_method_trial
 
 
 def declare_method(experiment: NeuralExperiment, name: str, parameters: Mapping[str, Any]) -> list[Spec]:
@@ -57,17 +58,13 @@ def _identify_without_options(spec: Spec) -> str:
 
 def list_playable_methods(specs: Sequence[Spec]) -> list[str]:
     """Return the names of the methods that can be added to these trials."""
-    trial_classes = dict.fromkeys(spec.entries[0].target for spec in specs if _plays_methods(spec))
+    trial_classes = dict.fromkeys(filter(None, map(find_method_trial, specs)))
     return [name for trial_class in trial_classes for name in trial_class.list_methods()]
 
 
-def _plays_methods(spec: Spec) -> bool:
-    trial_class = spec.entries[0].target
-    return isinstance(trial_class, type) and issubclass(trial_class, MethodTrial) and spec.takes("method")
-
-
 def _find_method(spec: Spec, name: str) -> RegisteredMethod | None:
-    return spec.entries[0].target.find_method(name) if _plays_methods(spec) else None
+    trial_class = find_method_trial(spec)
+    return None if trial_class is None else trial_class.find_method(name)
 
 
 def _choose_templates(specs: Sequence[Spec], reference: str | None) -> list[Spec]:

@@ -112,6 +112,7 @@ PIPELINE_TRIALS = {  # the test adds the folder of a pipeline
 # These trials need a pre-trained model, and do not run here.
 PRETRAINED_TRIALS = (
     "edit_photographs",
+    "fine_tune",
     "just_one_byte",
     "meta_lora_text",
     "noise_pipeline",
