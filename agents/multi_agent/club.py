@@ -30,7 +30,7 @@ import numpy as np
 from bandits import checks, register_agent
 from bandits.network import Plays
 from bandits.network.edges import Edges, complete_edges, pairs_to_edges
-from bandits.numerics.kernels import kernel, log
+from bandits.numerics.kernels import inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
@@ -127,8 +127,18 @@ def learn_plays(
 
 
 @kernel
-def _compute_width(count: float) -> float:
+def compute_width(count: float) -> float:
+    """Return the confidence width of an estimate from this many rewards, up to a factor."""
     return math.sqrt((1.0 + log(1.0 + count)) / (1.0 + count))
+
+
+@inline
+def measure_distance(first: FloatArray, second: FloatArray) -> float:
+    """Return the distance between the estimates of two models, (G, d + 1, d)."""
+    square = 0.0
+    for g, i in np.ndindex(first.shape[0], first.shape[2]):
+        square += (first[g, -1, i] - second[g, -1, i]) ** 2
+    return math.sqrt(square)
 
 
 @kernel
@@ -137,16 +147,13 @@ def _delete_edges(
 ) -> bool:
     """Delete a user's edges to users with distant estimates, and return whether any edge was deleted."""
     deleted = False
-    own_width = _compute_width(counts[user, lane])
+    own_width = compute_width(counts[user, lane])
     for edge in range(clusters.start[user], clusters.start[user + 1]):
         if not clusters.kept[lane, edge]:
             continue
         other = clusters.partner[edge]
-        squared_distance = 0.0
-        for g, i in np.ndindex(models.shape[2], models.shape[4]):
-            squared_distance += (models[user, lane, g, -1, i] - models[other, lane, g, -1, i]) ** 2
-
-        if math.sqrt(squared_distance) > alpha2 * (own_width + _compute_width(counts[other, lane])):
+        distance = measure_distance(models[user, lane], models[other, lane])
+        if distance > alpha2 * (own_width + compute_width(counts[other, lane])):
             clusters.kept[lane, edge] = clusters.kept[lane, clusters.reverse[edge]] = False
             deleted = True
     return deleted

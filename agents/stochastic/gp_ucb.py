@@ -40,6 +40,8 @@ __all__ = ["GPUCB", "GPThompson"]
 class GPUCB(SmoothPolicy):
     """GP-UCB: Bayesian optimisation with upper confidence bounds from a Gaussian process over the arms.
 
+    The agent ignores contexts. For a Gaussian process on the features of a context, use `kernel_ucb`.
+
     Args:
         c: Factor on the width: 1 in the proof of [1], 0.45 in its experiments.
         delta: Probability that the bound of [1] fails.

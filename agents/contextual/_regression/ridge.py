@@ -141,6 +141,14 @@ class Ridge:
         self.absorb(model, x, reward, weight)
         self.refresh(t, weight)
 
+    def reset(self, lane: int) -> None:
+        """Forget all observations of one lane."""
+        for table in self._tables:
+            table[..., lane] = 0.0
+        diagonal = [i * (i + 3) // 2 for i in range(self.d)]
+        self.gram[:, diagonal, lane] = self.ridge
+        self.inverse[:, diagonal, lane] = 1.0 / self.ridge
+
     def _take(self, n_tables: int, model: IntArray) -> list[FloatArray]:
         """Return the first ``n_tables`` arrays of each lane's model: views if there is one model, else copies."""
         if self.log_det.shape[0] == 1:

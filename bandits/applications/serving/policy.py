@@ -28,6 +28,7 @@ from ...numerics.arrays import FloatArray
 from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Environment, Problem
+from ...simulation.checking.footprint import SupportsHistory
 from ...simulation.declaring.conversion import as_spec
 from ...simulation.plain.notes import warn_of_bindings
 from ...simulation.playing.loop import MIN_LANES
@@ -324,7 +325,8 @@ class Policy(ServedAgent):
     def _copy_to_problem(self, problem: Problem, horizon: int | None) -> Policy:
         """Return a policy for another problem, with this policy's learnt state and pending rounds."""
         new = Policy(self.spec, problem, horizon=horizon, seed=self.seed, most_waiting=self.most_waiting)
-        transfer_state(self._agent, self._new_agent(), new._agent, grows=self._reads_sparse)
+        grows = self._reads_sparse or supports(self.spec.entries[0].target, SupportsHistory)
+        transfer_state(self._agent, self._new_agent(), new._agent, grows=grows)
         new.t = self.t
         new._last_update = self._last_update
         new._is_state_stale = True

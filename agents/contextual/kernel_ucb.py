@@ -1,0 +1,267 @@
+"""KernelUCB (Valko et al., 2013) and KernelTS: kernel ridge regression for non-linear contextual bandits.
+
+With G the kernel matrix of the played features, y their rewards, and k the kernel's values between x and them,
+
+    mean = k' (G + ridge I)^-1 y,        variance = 1 - k' (G + ridge I)^-1 k
+
+`kernel_ucb` plays the arm with the largest ``mean + alpha sqrt(variance)``. `kernel_ts` multiplies each arm's bonus by
+an independent standard normal draw. This is a Gaussian process on the features, with the prior mean 0 and variance 1.
+
+An observation adds one row to the Cholesky factor of ``G + ridge I``. With n observations, a round takes O(K n^2)
+operations, and the factor 8 n^2 bytes.
+
+Provenance: follows [2]; the paper's text was not read. [2] has the exponential kernel, stops learning after 1,000
+observations, and writes alpha as ``sqrt(ridge nu)``, with nu = 0.1 in its scripts. [3] also has a Gaussian kernel.
+
+References:
+    [1] Valko, Korda, Munos, Flaounas and Cristianini, "Finite-Time Analysis of Kernelised Contextual Bandits",
+        UAI 2013.
+    [2] https://github.com/uclaml/NeuralTS, learner_kernel.py.
+    [3] https://github.com/criteo-research/Efficient-Kernel-UCB, src/kernel.py.
+"""
+
+from __future__ import annotations
+
+import math
+import warnings
+from collections.abc import Mapping
+from typing import Any, Literal, NamedTuple
+
+import numpy as np
+
+from bandits import checks, register_agent
+from bandits.numerics.kernels import exp, kernel, lean_kernel, unsigned
+from bandits.numerics.streams import Streams
+from bandits.numerics.vectors import load, store
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
+
+from .._policy import ScorePolicy, Tie
+from .._requirements import require_context
+from ._history import History, choose_capacity, enlarge
+from ._linear import as_arm_features, resolve_models
+from ._regression.packed import take
+from ._regression.ridge import check_ridge
+
+__all__ = ["KernelTS", "KernelUCB"]
+
+_USUAL_LIMIT = 1000  # observations, as in [2]
+
+
+class Regression(NamedTuple):
+    """The arrays of a `History` and of `KernelUCB`, and the kernel's parameters, for compiled code."""
+
+    counts: IntArray
+    features: FloatArray
+    model: IntArray
+    factor: FloatArray
+    whitened: FloatArray
+    length: float
+    is_gaussian: bool
+
+
+@register_agent("kernel_ucb", source="Valko et al. (2013), after third-party code")
+class KernelUCB(ScorePolicy):
+    """KernelUCB: upper confidence bounds from kernel ridge regression, a Gaussian process on the context's features.
+
+    The defaults are conventions for features and rewards of about unit size, not those of a proof: tune ``alpha`` and
+    ``length``. `stacked_ucb` has nothing to tune.
+
+    Args:
+        alpha: Factor on the standard deviations.
+        kernel: For features at the distance r, "exponential" is ``exp(-r / length)``, and "gaussian" is
+            ``exp(-r^2 / (2 length^2))``.
+        length: The kernel's length scale.
+        ridge: Ridge regularisation lambda.
+        max_observations: The agent stops learning after this many observations of all arms together. Default: 1,000,
+            with a warning when the agent stops.
+        disjoint: Disjoint model, with one regression per arm. Default: only if all arms have the same features.
+
+    Attributes:
+        factor: For each observation, its row of its model's Cholesky factor L, (B, capacity, capacity).
+        whitened: For each observation, its entry of ``L^-1 y``, (B, capacity).
+    """
+
+    remembers = ("_x",)
+    remembers_played_arm_only = True
+    leaves_out_arms = True
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        alpha: float = 1.0,
+        kernel: Literal["exponential", "gaussian"] = "exponential",
+        length: float = 1.0,
+        ridge: float = 1.0,
+        max_observations: int | None = None,
+        disjoint: bool | None = None,
+        tie: Tie = "first",
+    ) -> None:
+        self.alpha = checks.at_least("alpha", alpha, 0, "it scales the standard deviations")
+        self.length = checks.at_least("length", length, 1e-100)
+        check_ridge(ridge)
+        super().__init__(problem, streams, tie)
+        context, self._n_models = resolve_models(problem, disjoint)
+        self.kernel = kernel
+        self.ridge = ridge
+
+        size = streams.size
+        self._has_usual_limit = max_observations is None
+        self.history = History(context.n_features, size, _USUAL_LIMIT if max_observations is None else max_observations)
+        self.factor = np.zeros((size, 0, 0))
+        self.whitened = np.zeros((size, 0))
+
+        self._stream = streams.agent
+        self._x = np.empty((context.n_features, 1, size))
+        self._chosen = np.empty((context.n_features, size))
+
+    @staticmethod
+    def _estimate_history_size(problem: Problem, parameters: Mapping[str, Any], n_observations: int) -> int:
+        capacity = choose_capacity(n_observations, parameters.get("max_observations") or _USUAL_LIMIT)
+        return 8 * capacity * (capacity + require_context(problem).n_features + 3)
+
+    @property
+    def _regression(self) -> Regression:
+        observations = self.history.count, self.history.features, self.history.model
+        return Regression(*observations, self.factor, self.whitened, float(self.length), self.kernel == "gaussian")
+
+    def predict(self, x: FloatArray) -> tuple[FloatArray, FloatArray]:
+        """Return the mean and the standard deviation of every arm, both (K, B): x is (d, K, B) or (d, 1, B)."""
+        x = np.broadcast_to(x, (len(x), self._problem.n_arms, x.shape[2]))
+        return _predict(self._regression, self._n_models, x.T.copy())
+
+    def score(self, t: int, x: FloatArray) -> FloatArray:
+        """Return the score of every arm, (K, B)."""
+        mean, deviation = self.predict(x)
+        return mean + self.alpha * deviation
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        self._x = as_arm_features(context)
+        return self.largest_number(t, self.score(t, self._x))
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
+
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Learn where ``seen`` (B,) is true."""
+        take(self._x, action, self._chosen)
+        lanes = self.history.append(action % self._n_models, self._chosen, feedback.reward, seen)
+        if self._has_usual_limit and lanes.size < seen.sum():
+            self._has_usual_limit = False
+            warnings.warn(
+                f"{type(self).__name__} stops learning after {_USUAL_LIMIT:,} observations: set max_observations",
+                stacklevel=1,
+            )
+
+        capacity = self.history.reward.shape[1]
+        self.factor = enlarge(self.factor, capacity, capacity)
+        self.whitened = enlarge(self.whitened, capacity)
+        _extend_factors(self._regression, self.history.reward, lanes, float(self.ridge))
+
+    def estimate_rewards(self, context: Any) -> FloatArray:
+        """Return the regression's mean reward of every arm, (K, B)."""
+        return self.predict(as_arm_features(context))[0]
+
+
+@register_agent("kernel_ts", source="Valko et al. (2013), randomised as in third-party code")
+class KernelTS(KernelUCB):
+    """KernelTS: Thompson sampling from kernel ridge regression, with an independent draw for each arm.
+
+    The defaults are conventions for features and rewards of about unit size, not those of a proof: tune ``alpha`` and
+    ``length``.
+    """
+
+    def score(self, t: int, x: FloatArray) -> FloatArray:
+        mean, deviation = self.predict(x)
+        return mean + self.alpha * deviation * self._stream.normals(t, len(mean))
+
+
+@kernel
+def _regress(regression: Regression, b: int, rows: IntArray, x: FloatArray) -> tuple[FloatArray, FloatArray]:
+    """Regress at up to eight points x (Q, d) side by side, on the n observations ``rows`` of a model in lane b.
+
+    Returns:
+        ``phi = L^-1 k``, (n + 3, 8) with padding; and the means ``phi' L^-1 y`` and variances ``1 - |phi|^2``, (2, 8).
+    """
+    points = np.zeros(8 * x.shape[1])
+    for q, f in np.ndindex(x.shape):
+        points[8 * f + q] = x[q, f]
+    moments = np.zeros(16)
+    zero = load(moments, 0)
+
+    features = regression.features[b]
+    steepness = 1.0 / (regression.length * regression.length)
+    phi = np.zeros(8 * (rows.size + 3))
+    for i, row in enumerate(rows):
+        square = zero
+        for f in range(x.shape[1]):
+            difference = load(points, 8 * f) - features[row, f]
+            square = square + difference * difference
+        store(phi, 8 * i, square * steepness)
+    exponents = 0.5 * phi if regression.is_gaussian else np.sqrt(phi)
+    for i in range(phi.size):
+        phi[i] = exp(-exponents[i])
+
+    _solve(regression.factor[b], rows, phi)
+    mean = zero
+    variance = zero + 1.0
+    for i, row in enumerate(rows):
+        mean = mean + regression.whitened[b, row] * load(phi, 8 * i)
+        variance = variance - load(phi, 8 * i) * load(phi, 8 * i)
+    store(moments, 0, mean)
+    store(moments, 8, variance)
+    return phi.reshape(-1, 8), moments.reshape(2, 8)
+
+
+@lean_kernel
+def _solve(factor: FloatArray, rows: IntArray, phi: FloatArray) -> None:
+    """Replace the flattened phi (n + 3, 8) by ``L^-1 phi``: forward substitution, with four sums in registers."""
+    last = rows.size - 1
+    for i in range(0, rows.size, 4):
+        r0, r1, r2, r3 = rows[i], rows[min(i + 1, last)], rows[min(i + 2, last)], rows[min(i + 3, last)]
+        s0, s1, s2, s3 = load(phi, 8 * i), load(phi, 8 * i + 8), load(phi, 8 * i + 16), load(phi, 8 * i + 24)
+        for j in range(i):
+            solved = load(phi, 8 * j)
+            s0 = s0 - factor[r0, unsigned(j)] * solved
+            s1 = s1 - factor[r1, unsigned(j)] * solved
+            s2 = s2 - factor[r2, unsigned(j)] * solved
+            s3 = s3 - factor[r3, unsigned(j)] * solved
+
+        for k, total in enumerate((s0, s1, s2, s3), i):
+            if k <= last:
+                for j in range(i, k):
+                    total = total - factor[rows[k], j] * load(phi, 8 * j)
+                store(phi, 8 * k, total / factor[rows[k], k])
+
+
+@kernel
+def _predict(regression: Regression, n_models: int, x: FloatArray) -> tuple[FloatArray, FloatArray]:
+    """Return the means and standard deviations (K, B) at the features x (B, K, d)."""
+    size, n_arms, _ = x.shape
+    mean = np.empty((n_arms, size))
+    deviation = np.empty((n_arms, size))
+    together = 8 if n_models == 1 else 1
+    for b in range(size):
+        for first in range(0, n_arms, together):
+            rows = np.flatnonzero(regression.model[b, : regression.counts[b]] == first % n_models)
+            moments = _regress(regression, b, rows, x[b, first : first + together])[1]
+            for q in range(min(together, n_arms - first)):
+                mean[first + q, b] = moments[0, q]
+                deviation[first + q, b] = math.sqrt(max(moments[1, q], 0.0))
+    return mean, deviation
+
+
+@kernel
+def _extend_factors(regression: Regression, reward: FloatArray, lanes: IntArray, ridge: float) -> None:
+    """In these lanes, add the latest observation to its model's factor, whose new row is ``(phi, pivot)``."""
+    for b in lanes:
+        latest = regression.counts[b] - 1
+        rows = np.flatnonzero(regression.model[b, :latest] == regression.model[b, latest])
+        phi, moments = _regress(regression, b, rows, regression.features[b, latest : latest + 1])
+        pivot = math.sqrt(max(moments[1, 0], 0.0) + ridge)
+
+        for i in range(rows.size):
+            regression.factor[b, latest, i] = phi[i, 0]
+        regression.factor[b, latest, rows.size] = pivot
+        regression.whitened[b, latest] = (reward[b, latest] - moments[0, 0]) / pivot
