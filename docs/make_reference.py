@@ -39,6 +39,7 @@ from bandits.cli.help import COMMAND_GROUPS
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import Entry
 from bandits.simulation.specs import Spec
+from bandits.text.paper_names import PAPER_NAMES
 
 MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows of each: its names, or all in __all__
     "bandits": None,
@@ -117,7 +118,16 @@ def registered_list(kind: Any, title: str) -> str:
     )
     if kind in KINDS:
         how += f"\nThe site that `make docs` builds has a page for each {kind}, with a runnable example."
-    return "\n\n".join([f"# {title}", how, *blocks]) + "\n"
+    return "\n\n".join([f"# {title}", how, *blocks, *format_paper_names(kind)]) + "\n"
+
+
+def format_paper_names(kind: str) -> list[str]:
+    """Return the section with the call for each name that papers use; only agents have one."""
+    if kind != "agent":
+        return []
+    rows = [f"| {row.names} | `{row.call}` | {row.note} |" for row in PAPER_NAMES]
+    how = "`bandits list agents NAME` finds these names, too. The calls are written as for `--agents`."
+    return ["## Names in papers", how, "\n".join(["| name | call | note |", "|---|---|---|", *rows])]
 
 
 def python_list() -> str:
@@ -172,7 +182,7 @@ def registered_index(kind: Any, title: str) -> str:
     for setting, members in group_by_setting(list_built_in(kind)).items():
         rows = [f"| [`{entry.name}`]({page_name(entry)}) | {escape_cell(inline(entry.summary))} |" for entry in members]
         blocks += [f"## {setting}", "\n".join([f"| {kind} | summary |", "|---|---|", *rows])]
-    return "\n\n".join(blocks)
+    return "\n\n".join([*blocks, *format_paper_names(kind)])
 
 
 def trials_page() -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from ..registry import Entry, describe
+from ..text.paper_names import PAPER_NAMES, PaperName, find_paper_names
 from ..text.search import search
 from ..text.tables import print_table
 from ..text.terminal import say
@@ -54,9 +55,27 @@ def group_by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
     return groups
 
 
+def list_paper_names(entry: Entry) -> list[PaperName]:
+    """Return the algorithms of papers whose call begins with a built-in agent."""
+    return [row for row in PAPER_NAMES if entry.kind == "agent" and entry.built_in and row.agent == entry.name]
+
+
+def print_paper_names(rows: Sequence[PaperName]) -> None:
+    """Print a line with the call of each algorithm."""
+    for row in rows:
+        say(f"{row.names}: {row.call}" + (f" ({row.note})" if row.note else ""))
+
+
 def search_entries(entries: Iterable[Entry], query: str) -> list[Entry]:
-    """Return entries of one kind that have every word of the query in their name, summary, source or setting."""
+    """Return entries of one kind that have every word of the query in their name, summary, source or setting.
+
+    If papers give the query as a name to some agents, only these agents are returned.
+    """
     entries = list(entries)
+    rows = find_paper_names(query)
+    if named := [entry for entry in entries if any(row in rows for row in list_paper_names(entry))]:
+        return named
+
     texts = describe(entries)
     for entry in filter(is_recommended, entries):
         texts[entry.name] += f" {format_recommendation(entry)}"
@@ -81,7 +100,7 @@ def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
             say(f"Your {group}: {_abridge(names)}")
 
     say(f"bandits list KIND           list the {', '.join(groups)}, or all")
-    say("bandits list KIND WORDS     search, as in: bandits list agents 'side information'")
+    say("bandits list KIND WORDS     search, as in: bandits list agents side information")
     say("bandits list KIND NAME      explain one, as in: bandits list experiments tour")
 
 

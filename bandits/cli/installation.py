@@ -11,6 +11,7 @@ from typer import Argument, Exit, Option
 from ..errors import BadParameter, UnknownName
 from ..shell import shell_quote
 from ..text.labels import split_names
+from ..text.paper_names import find_paper_names
 from ..text.search import suggest
 from ..text.tables import print_table
 from ..text.terminal import print_json, say
@@ -26,8 +27,8 @@ def list_(
         Argument(help="A kind, such as agents, environments, experiments or all; or a name; default: an overview."),
     ] = None,
     name: Annotated[
-        str | None,
-        Argument(help="A name to explain, with its parameters; or words to search in names, summaries and settings."),
+        list[str] | None,
+        Argument(help="A name to explain; a name from papers, such as TS-N; or words to search for."),
     ] = None,
     plugin: Plugins = [],
     as_json: AsJson = False,
@@ -40,10 +41,11 @@ def list_(
     Example: bandits list agents knapsack
     """
     from ..registry import Kind, MethodKind, describe, entries, find, listed_entries
-    from .catalogue import format_summary, group_by_setting, print_overview, search_entries
+    from .catalogue import format_summary, group_by_setting, print_overview, print_paper_names, search_entries
 
+    query = name if isinstance(name, str | None) else " ".join(name) or None
     if source:
-        _print_source(what, name, as_json)
+        _print_source(what, query, as_json)
         return
 
     kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
@@ -53,34 +55,36 @@ def list_(
 
     what = what or "all"
     if what != "all" and what not in kinds:  # a name, as in: bandits list ucb1
-        groups_with_name = [group for group, kind in kinds.items() if name is None and find(kind, what)]
+        groups_with_name = [group for group, kind in kinds.items() if query is None and find(kind, what)]
         if not groups_with_name:
-            search = f"To search them: bandits list all {shell_quote(what)}"
+            search = f"To search them: bandits list all {shell_quote(f'{what} {query}' if query else what)}"
             raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)}, all or a name. {search}")
         # A study goes before the method of the same name, as in: bandits list psld
         other_groups = [group for group in groups_with_name if kinds[group] not in get_args(MethodKind)]
         groups_with_name = other_groups or groups_with_name
-        name = what
+        query = what
         what = groups_with_name[0] if len(groups_with_name) == 1 else "all"
-    if name is not None and what != "all" and (entry := find(kinds[what], name)):
+    if query is not None and what != "all" and (entry := find(kinds[what], query)):
         _explain_entry(entry, as_json)
         return
 
     list_kind = entries if as_json else listed_entries  # programs may look for a former name
     groups = {group: list_kind(kind) for group, kind in kinds.items() if what in (group, "all")}
-    if name is not None:
-        nearest = suggest(name, describe(entry for items in groups.values() for entry in items))
-        groups = {group: matches for group, items in groups.items() if (matches := search_entries(items, name))}
+    if query is not None:
+        nearest = suggest(query, describe(entry for items in groups.values() for entry in items))
+        groups = {group: matches for group, items in groups.items() if (matches := search_entries(items, query))}
         if not groups:
             subject = "nothing" if what == "all" else f"no {kinds[what]}"
             raise UnknownName(
-                f"{subject} has '{name}' in its name, summary or setting.{nearest} 'bandits list {what}' shows all; "
+                f"{subject} has '{query}' in its name, summary or setting.{nearest} 'bandits list {what}' shows all; "
                 "--plugin FILE adds your own."
             )
 
     if as_json:
         print_json({group: [*map(_describe_entry, items)] for group, items in groups.items()})
         return
+    if query is not None and "agents" in groups:
+        print_paper_names(find_paper_names(query))
     for group, items in groups.items():
         for setting, members in group_by_setting(items).items():
             rows = [[entry.name, format_summary(entry), entry.source] for entry in members]
@@ -111,7 +115,7 @@ def _print_source(what: str | None, name: str | None, as_json: bool) -> None:
 
 def _explain_entry(entry: Entry, as_json: bool) -> None:
     """Print an entry's documentation: the docstrings of module (if built in) and class, parameters and versions."""
-    from .catalogue import format_recommendation
+    from .catalogue import format_recommendation, list_paper_names, print_paper_names
 
     documented: list[object] = []
     defaults = {}
@@ -136,6 +140,7 @@ def _explain_entry(entry: Entry, as_json: bool) -> None:
         say(line)
     if recommendation := format_recommendation(entry):
         say(recommendation)
+    print_paper_names(list_paper_names(entry))
     if defaults:
         print_table("", ["parameter", "default"], [*defaults.items()], right=())
     if binding:
@@ -163,15 +168,16 @@ def _describe_versions(entry: Entry) -> list[dict[str, object]]:
 
 
 def _describe_entry(entry: Entry) -> dict[str, object]:
-    from .catalogue import get_setting, is_recommended
+    from .catalogue import get_setting, is_recommended, list_paper_names
 
+    paper_names = [row._asdict() for row in list_paper_names(entry)]
     return {
         "name": entry.name,
         "summary": entry.summary,
         "source": entry.source,
         "setting": get_setting(entry),
         "recommended": is_recommended(entry),
-    }
+    } | ({"paper_names": paper_names} if paper_names else {})
 
 
 def bench(

@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 
 from ..errors import find_nearest_name
+from .paper_names import find_paper_names
 from .wording import join_names
 
 _MAX_SUGGESTIONS = 3
@@ -25,7 +26,8 @@ def suggest(unknown: str, descriptions: Mapping[str, str]) -> str:
         unknown: The name that was given.
         descriptions: The known names, each with its description. Among equally good matches, earlier names win.
     """
-    names = _find_candidates(unknown, descriptions)[:_MAX_SUGGESTIONS]
+    calls = [row.call for row in find_paper_names(unknown) if row.agent in descriptions]
+    names = calls or _find_candidates(unknown, descriptions)[:_MAX_SUGGESTIONS]
     if not names:
         return ""
     return f" Did you mean {join_names([repr(name) for name in names], 'or')}?"
