@@ -8,7 +8,7 @@ import numpy as np
 
 from bandits.feedback_graph import Revealed
 from bandits.numerics.kernels import inline, kernel, lean_kernel, unsigned
-from bandits.numerics.philox import Key, normal_pair, uniform_at, uniform_pair
+from bandits.numerics.philox import NORMAL_TABLE, Key, block, box_muller, normal_pair, uniform_at, uniform_pair
 from bandits.protocol import (
     BoolArray,
     FloatArray,
@@ -68,9 +68,14 @@ def _draw_numbers(key: Key, law: Law, draws: Draws, t: int, n: int) -> None:
     if law.bernoulli:
         for i in range(n):
             number[0, i], number[1, i] = uniform_pair(key, lane[i], t, pair[i])
-    else:
-        for i in range(n):
-            number[0, i], number[1, i] = normal_pair(key, lane[i], t, pair[i])
+        return
+
+    for i in range(n):  # `normal_pair` in two loops: in one, the processor waits for a long chain of results
+        word0, word1 = block(key, lane[i], t, pair[i], NORMAL_TABLE, 0)
+        number[0, i], number[1, i] = np.uint64(word0).view(np.float64), np.uint64(word1).view(np.float64)
+    for i in range(n):
+        word0, word1 = np.float64(number[0, i]).view(np.uint64), np.float64(number[1, i]).view(np.uint64)
+        number[0, i], number[1, i] = box_muller(word0, word1)
 
 
 @inline
