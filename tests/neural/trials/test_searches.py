@@ -298,7 +298,8 @@ def test_value_at_a_rung_is_the_mean_of_all_replications(search_uneven, kind, me
 def test_comparison_at_rung_uses_metrics_logged_by_that_step(search_uneven):
     search_uneven(by="asha(steps=16,grace=4,replications=2)", budget=8)
 
-    assert len(load("run").compare(at=4)) == math.comb(4, 2)  # only the winner came to log the other metric
+    with pytest.warns(UserWarning, match=r"Left out.*\(other, "):  # only the winner came to log the other metric
+        assert len(load("run").compare(at=4)) == math.comb(4, 2)
 
 
 def test_best_folder_holds_latest_winner_and_keeps_user_files(search_uneven):
