@@ -44,7 +44,7 @@ __all__ = ["GLOC"]
 class GLOC(LogisticPolicy):
     """GLOC: optimism for logistic (generalised linear) bandits, with online Newton steps; rewards in [0, 1].
 
-    The default width is that of a proof, and explores far more than practice needs: tune ``alpha``, from about 0.001.
+    The default width is that of a proof, and explores far more than practice needs: tune ``alpha``, down to 1e-5.
 
     Args:
         ridge: Ridge regularisation lambda. Default: d, the number of features.

@@ -43,7 +43,7 @@ arms if it has an axis of length K, or only whole numbers below K.
 
 ## Multi-agent algorithms
 
-Four learners play one bandit: `linear` for `club` and `dis_linucb`, and `drifting` for the others.
+Four learners play one bandit: `linear` for `club`, `sclub` and `dis_linucb`, and `drifting` for the others.
 `ucb1` stands for any single-learner agent. "No effect" means that the agent plays, but that three of the learners have
 exactly the same regret after 300 rounds as without the option. The fourth learner is the malicious one.
 
@@ -156,7 +156,7 @@ def write_page():
     by_agent = {}
     for entry in entries("agent"):
         if entry.name == "ucb1" or (entry.built_in and entry.abilities.plays_population):
-            is_linear = entry.name in ("club", "dis_linucb")
+            is_linear = entry.name in ("club", "sclub", "dis_linucb")
             inner = "linear(n_arms=4, n_features=2)" if is_linear else "drifting(n_arms=12, volatility=0.02)"
             by_agent[entry.name] = [measure_option(inner, entry.name, option) for option in OPTIONS]
 
