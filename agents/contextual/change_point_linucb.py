@@ -59,8 +59,8 @@ class ChangePointLinUCB(LinearPolicy):
         delta2: Probability that the badness is off by more than the margin.
         max_models: Size of the pool, J. In a full pool, a new model replaces the model with the largest badness.
         scale: R, the noise level. Default: the largest known noise level, or half the width of the rewards' interval.
-        parameter_norm: S, the norm of the parameter (of each arm's, if disjoint). Default: the environment's value, or
-            1, or the largest absolute reward if that is less.
+        parameter_norm: S, the norm of the parameter (of each arm's, if disjoint). Default: the environment's value,
+            else the largest absolute reward, else 1. If S is far too small, every test fails, and nothing is learnt.
         ridge: Ridge regularisation lambda.
 
     Attributes:
@@ -93,6 +93,8 @@ class ChangePointLinUCB(LinearPolicy):
         checks.whole("max_models", max_models, 1, 1000)
         super().__init__(problem, streams, ridge=ridge, **shared)
         self.scale = float(noise_scale(problem, scale).max())
+        if parameter_norm is None and self.context.parameter_norm is None and problem.reward_range is not None:
+            parameter_norm = max(resolve_parameter_norm(problem, None), *map(abs, problem.reward_range))
         self._offset = math.sqrt(ridge) * resolve_parameter_norm(problem, parameter_norm)
         self._noise_bound = -self.scale * NormalDist().inv_cdf(0.5 * delta1)
 
