@@ -19,6 +19,7 @@ from laws.verdicts import SEED, read_notes
 BACKWARDS = Change(arms=True)
 SMALL = Change(scale=0.01)
 OFFSET = Change(arms=True, shift=10.0)
+MANY = np.linspace(0.1, 0.9, 2000)
 STEADY = environment("arms", family="clipped_gaussian", means=[0.7, 0.75, 0.6], sd=0.03)
 
 
@@ -61,9 +62,9 @@ BREACHES = {
     rules.UNIT_MEANS: list_named(OFFSET, "path"),
     rules.NO_OFFSET: list_treatments(OFFSET),
     rules.DECLARED_SCALE: [
-        *list_contextual(partial(environment, OddNoise, is_declared=False)),
         *list_named(SMALL, "waiting times"),
-    ][::-1],
+        *list_contextual(partial(environment, OddNoise, is_declared=False)),
+    ],
     rules.FULL_RANGE: list_named(SMALL, "scores", "scores on a cycle", "team with scores"),
     rules.UNIT_SCALE_IF_UNBOUNDED: [*list_treatments(SMALL), *list_named(SMALL, "path")],
     rules.CLOSE_UNIT_SCALE: list_named(Change(scale=0.2), "Gaussian"),
@@ -72,23 +73,19 @@ BREACHES = {
     rules.EQUAL_NOISE: list_contextual(partial(environment, OddNoise, is_declared=True)),
     rules.RARE_TIES: list_named(BACKWARDS, "rare clicks", "rare clicks on a cycle", "rare contextual clicks"),
     rules.EARLY_REWARDS: list_named(BACKWARDS, "delayed clicks"),
-    rules.FEW_ARMS: [partial(made.build_clicks, BACKWARDS, np.linspace(0.9, 0.1, 2000))],
+    rules.FEW_ARMS: [
+        partial(environment, "bernoulli", means=MANY),
+        partial(environment, "arms", family="exponential", means=MANY),
+    ],
     rules.MANY_EPISODES: list_named(BACKWARDS, "episodes"),
     rules.OPTIMISTIC_START: list_treatments(Change(arms=True, shift=0.7)),
     rules.ONE_BANDIT: list_named(Change(), "two bandits"),
     rules.UNSORTED_ARMS: list_named(BACKWARDS, "clicks", "semi-bandit", "duels", "shared context"),
     rules.EVEN_STICKY_SETS: list_named(BACKWARDS, "Gaussian team"),
 }
-OWN_BREACHES = {
-    "escb": list_named(Change(), "semi-bandit"),
-    "ids": [lambda: made.build_clicks(BACKWARDS).with_parameters(delay=300)],
-    "pooled_ucb": list_named(Change(), "rare clicks on a cycle"),
-    "ucb_max_n": list_named(Change(), "rare clicks on a cycle"),
-    "thompson_jeffreys": [partial(environment, "arms", family="exponential", means=np.linspace(0.1, 0.9, 2000))],
-}
 PARAMETERS = {"epsilon_greedy_lp": {"d": 0.005}, "d_linucb": {"feature_norm": 2.0}}
 EXAMPLES = {ALL_LEARNERS: "ucb1 kl_ucb"}
-FAST = ("softmax", "ucbvi")
+FAST = ("softmax", "gp_ucb")
 
 
 def list_cases():
@@ -104,7 +101,7 @@ def play(instance, player, **options):
 
 def find_breach(row, player):
     """Return the first instance on which the agent has the row's note."""
-    for build in OWN_BREACHES.get(player.name, []) + BREACHES[row.assumption]:
+    for build in BREACHES[row.assumption]:
         with suppress(UnsupportedProblem):
             if any(row.assumption.statement in note and ": " in note for note in read_notes(build(), player)):
                 return build()
@@ -126,6 +123,5 @@ def test_following_the_advice_lowers_the_regret(row, name):
 
     gains = play(instance, player).to_pandas()["regret"] - advised.to_pandas()["regret"]
 
-    print("GAIN", name, row.remedy, gains.mean(), gains.sem(), advised.to_pandas()["regret"].mean())
     assert gains.mean() > 2.0 * gains.sem()
     assert row.assumption.statement not in "".join(advised.cells[0].assumptions.values())

@@ -41,6 +41,7 @@ def test_table_names_only_registered_agents():
         (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "nor a noise level: use rb_sda"),
         (environment("bernoulli", means=[0.3, 0.7, 0.4], delay=200), "ids", "no reward arrives for 200 of 500"),
         (NEW_FEATURES.with_parameters(link="logistic"), "gp_thompson", "ignores its features: use linucb_auto"),
+        (RARE, "ask_neighbours", "each played once"),
         (CHANNELS, "ucb1", "collide: use mc_top_m"),
         (NEW_FEATURES, "imed", "new features in every round"),
         (build_trap(Change()), "linucb_auto", "decides the next state: use psrl"),

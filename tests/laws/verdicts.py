@@ -96,7 +96,7 @@ def play(player: Spec, instance: Instance, change: Change) -> Outcome | None:
 
     rows = log.to_pandas()
     losses = answer_losses = rows["regret"] if "regret" in rows else -rows["reward"]
-    if player.gives_answers:
+    if "simple_regret" in rows:
         answer_losses = (instance.horizon * rows["simple_regret"]).fillna(losses)
         losses = losses + instance.horizon * rows["simple_regret"].fillna(0.0)
     topics = set(log.cells[0].assumptions)

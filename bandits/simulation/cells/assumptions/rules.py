@@ -80,6 +80,10 @@ def _find_budgets(facts: InstanceFacts) -> str | None:
     return None if facts.problem.budgets is None else "plays use up a budget, and the agent ignores their costs"
 
 
+def _find_repeatable_arms(facts: InstanceFacts) -> str | None:
+    return "every arm can be played in every round" if facts.problem.absent is None else None
+
+
 def _find_collisions(facts: InstanceFacts) -> str | None:
     has_channels = facts.cell.environment.name == "channels" and (facts.problem.n_learners or 1) > 1
     return "its copies make the same choices, and collide" if has_channels else None
@@ -98,6 +102,7 @@ NO_FEATURES = Assumption("feedback", "that arms differ only in their positions",
 LASTING_ARMS = Assumption("feedback", "that an arm keeps its mean", _find_changing_arms)
 NO_STATES = Assumption("feedback", "that an action decides only its own reward", _find_episodes)
 FREE_PLAYS = Assumption("feedback", "that plays are free", _find_budgets)
+POOL_OF_ITEMS = Assumption("feedback", "a pool of items that are each played once", _find_repeatable_arms)
 NO_COLLISIONS = Assumption("feedback", "that a reward does not depend on other players", _find_collisions)
 OWN_OBJECTIVE = Assumption("feedback", "that each learner seeks its own best arm", _find_mixed_objective)
 

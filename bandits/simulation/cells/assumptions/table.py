@@ -106,7 +106,6 @@ def _has_positions(agent: Spec, facts: InstanceFacts) -> bool:
 
 
 _LINUCB = "linucb linucb_disjoint"
-_POOLED_UCB = "pooled_ucb ucb_n ucb_max_n"
 _POOLING = "centralised centralised_ucb consensus_thompson consensus_ucb dducb dis_linucb full_sharing"
 _FOR_UNIT_INTERVAL = (
     "exp3 exp3_ix exp3_s tsallis_inf exp3_set exp3_g thompson_beta delayed_thompson discounted_thompson gittins ids "
@@ -128,6 +127,7 @@ TABLE = (
     Row(rules.NO_FEATURES, "gp_ei gp_kg gp_thompson gp_ucb", "linucb_auto", _has_positions),
     Row(rules.LASTING_ARMS, ALL_LEARNERS, "linucb_auto", _READS_CONTEXTS),
     Row(rules.FREE_PLAYS, ALL_LEARNERS, "thompson_lp", _is_from("knapsacks")),
+    Row(rules.POOL_OF_ITEMS, "ask_neighbours gp_cdpp"),
     Row(rules.NO_COLLISIONS, ALL_LEARNERS, "mc_top_m", _plays_apart),
     Row(rules.OWN_OBJECTIVE, ALL_LEARNERS, None, _pools_objective),
     # the level of the rewards
@@ -165,17 +165,19 @@ TABLE = (
     Row(rules.EQUAL_NOISE, "dis_linucb", None, _sets("alpha")),
     Row(rules.EQUAL_NOISE, "lin_ts d_lin_ts oful", "lin_ts_auto", _sets("scale")),
     # the numbering of the arms
-    Row(rules.RARE_TIES, f"epsilon_greedy {_POOLED_UCB}", _RANDOM_TIES, _has_random_ties),
+    Row(rules.RARE_TIES, "epsilon_greedy ucb_n", _RANDOM_TIES, _has_random_ties),
     Row(rules.RARE_TIES, "epsilon_greedy_linear", RANDOM_ORDER),
-    Row(rules.RARE_TIES, "each_observation"),
+    Row(rules.RARE_TIES, "each_observation pooled_ucb ucb_max_n", None, _has_random_ties),
     Row(rules.EARLY_REWARDS, "epsilon_greedy gp_ei gp_ucb sw_ucb", _RANDOM_TIES, _has_random_ties),
-    Row(rules.EARLY_REWARDS, "gittins ids", RANDOM_ORDER),
+    Row(rules.EARLY_REWARDS, "gittins", RANDOM_ORDER),
+    Row(rules.EARLY_REWARDS, "ids"),
     Row(rules.FEW_ARMS, _TRY_EACH_ARM, RANDOM_ORDER, _has_random_ties),
     Row(rules.MANY_EPISODES, "ucbvi", "ucbvi_practical", _sets("c")),
     Row(rules.OPTIMISTIC_START, "club dis_linucb", _SMALL_RIDGE, _sets("ridge", "alpha")),
     Row(rules.ONE_BANDIT, "gosine gosine_async", "sharing_ucb"),
     Row(rules.UNIQUE_OBSERVERS, "exp3_g"),
-    Row(rules.UNSORTED_ARMS, "cucb escb dueling_elimination epsilon_greedy_linear", RANDOM_ORDER),
+    Row(rules.UNSORTED_ARMS, "cucb dueling_elimination epsilon_greedy_linear", RANDOM_ORDER),
+    Row(rules.UNSORTED_ARMS, "escb"),
     Row(rules.UNSORTED_ARMS, "gp_kg", _RANDOM_TIES, _has_random_ties),
     Row(rules.EVEN_STICKY_SETS, "gossip", {"sticky": "random"}, _has_random_sticky_sets),
 )
