@@ -8,11 +8,12 @@ from contextlib import suppress
 import numpy as np
 import pytest
 
-from bandits import Experiment, Streams, agent, environment, load, simulate
+from bandits import Experiment, Streams, agent, environment, load, run, simulate
 from bandits.cli import main
 from bandits.errors import AssumptionWarning, UsageError
 from bandits.registry import entries
 from bandits.runs import start
+from bandits.scheduler import Settings
 from bandits.simulation.cells.assumptions.table import ALL_LEARNERS, TABLE
 from laws.instances import PATH, Change, Totals, add_cycle, build_federation, build_graph, build_trap, build_treatments
 from laws.verdicts import AGENTS, judge, read_notes
@@ -143,18 +144,18 @@ def test_sweep_warns_once_and_keeps_a_note_with_each_cell():
 
 @pytest.mark.slow
 def test_stored_note_shows_in_compare_and_the_report(tmp_path, capsys):
-    run = tmp_path / "run"
+    folder = tmp_path / "run"
     study = ["--environment", "bernoulli(means=[0.01, 0.03])", "--agents", "epsilon_greedy,ucb1", "--horizon", "100"]
     with pytest.raises(SystemExit, match="0"):
-        main(["run", *study, "--replications", "4", "--backend", "serial", "--out", str(run), "--report"])
+        main(["run", *study, "--replications", "4", "--backend", "serial", "--out", str(folder), "--report"])
     assert "".join(capsys.readouterr()).count("rarely tied") == 1
 
     with pytest.raises(SystemExit, match="0"):
-        main(["compare", str(run)])
+        main(["compare", str(folder)])
 
-    assert "rarely tied" in load(run).cells[0].assumptions["order"]
+    assert "rarely tied" in load(folder).cells[0].assumptions["order"]
     assert "".join(capsys.readouterr()).count("rarely tied") == 1
-    assert "rarely tied" in next(run.rglob("*.html")).read_text(encoding="utf-8")
+    assert "rarely tied" in next(folder.rglob("*.html")).read_text(encoding="utf-8")
 
 
 @pytest.mark.slow
@@ -166,3 +167,21 @@ def test_warning_of_a_plan_in_a_worker_keeps_its_category(tmp_path):
         start(study, out=tmp_path / "run")
 
     assert len(caught) == 1
+
+
+@pytest.mark.parametrize(("action", "n_warnings"), [("always", 1), ("ignore", 0)])
+def test_note_is_in_the_warnings_or_in_the_printed_log_but_not_in_both(action, n_warnings):
+    with warnings.catch_warnings(record=True, action=action) as caught:
+        log = simulate(RARE, "epsilon_greedy", horizon=100, replications=2)
+
+    assert len(caught) == n_warnings
+    assert str(log).count("rarely tied") == 1 - n_warnings
+    assert str(log).count("see the warnings on epsilon_greedy") == n_warnings
+
+
+def test_script_without_a_terminal_is_warned_of_a_refused_agent(tmp_path):
+    arms = environment("gaussian", means=[0.1, 0.5])
+    study = Experiment(name="study", environments=[arms], agents=["ucb1", "thompson_beta"], horizon=30, replications=2)
+
+    with pytest.warns(UserWarning, match="left out .*thompson_beta"):
+        run(study, tmp_path / "run", settings=Settings(backend="serial"))

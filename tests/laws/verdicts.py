@@ -26,7 +26,7 @@ REPLICATIONS = 48
 SLOW_REPLICATIONS = 6
 SLOW_AGENTS = (
     "neural_linear", "neural_ucb", "neural_thompson", "stacked_ucb", "dqn", "bootstrapped_dqn", "projection_ensemble",
-    "tpe", "nsga2", "gp_cdpp",
+    "tpe", "nsga2", "gp_cdpp", "kernel_ucb", "kernel_ts", "glm_ucb", "ucb_glm",
 )  # fmt: skip  # a list of names
 
 EXEMPT = {

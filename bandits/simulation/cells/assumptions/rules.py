@@ -211,6 +211,13 @@ def _find_unequal_noise(facts: InstanceFacts) -> str | None:
     return None
 
 
+def _find_other_size(facts: InstanceFacts) -> str | None:
+    size = math.hypot(facts.mean, facts.spread)
+    return f"their root mean square is about {_round(size)}" if size < 0.2 or size > 2.0 else None
+
+
+UNIT_SIZE = Assumption("scale", "rewards of size about 1", _find_other_size)
+UNIT_NORM = Assumption("scale", "a parameter of norm at most 1", lambda facts: "parameter_norm is not set")
 DECLARED_SCALE = Assumption("scale", "that rewards have the scale 1", _find_undeclared_scale)
 UNIT_SCALE = Assumption("scale", "rewards that vary by about 1", _find_other_scale)
 CLOSE_UNIT_SCALE = UNIT_SCALE._replace(find_breach=partial(_find_other_scale, scales=_CLOSE_SCALES))

@@ -116,7 +116,7 @@ _TRY_EACH_ARM = (
     "kl_ucb kl_ucb_plus kl_ucb_plus_plus moss rb_sda softmax sw_ucb thompson_gaussian thompson_jeffreys ucb1 "
     "ucb1_numpy ucb_alpha ucb_chernoff ucb_tuned ucb_v"
 )
-_READS_CONTEXTS = _is_from("contextual", "episodic", "solver_tuning", "active_learning", names="club dis_linucb")
+_READS_CONTEXTS = _is_from("contextual", "episodic", "solver_tuning", "active_learning", names="club sclub dis_linucb")
 _RANDOM_TIES = {"tie": "random"}
 _SMALL_RIDGE = {"ridge": 1e-6}
 
@@ -132,9 +132,11 @@ TABLE = (
     Row(rules.OWN_OBJECTIVE, ALL_LEARNERS, None, _pools_objective),
     # the level of the rewards
     Row(rules.UNIT_MEANS, "exp3_set exp3_g", "ucb_n"),
-    Row(rules.NO_OFFSET, f"{_LINUCB} club dis_linucb", _SMALL_RIDGE, _has_flat_prior),
+    Row(rules.NO_OFFSET, f"{_LINUCB} club sclub dis_linucb", _SMALL_RIDGE, _has_flat_prior),
     Row(rules.NO_OFFSET, "lin_ts d_lin_ts", _SMALL_RIDGE, _has_wide_prior),
     Row(rules.NO_OFFSET, "oful d_linucb", "linucb_auto", _has_wide_prior),
+    Row(rules.NO_OFFSET, "change_point_linucb", None, _has_wide_prior),
+    Row(rules.NO_OFFSET, "kernel_ucb kernel_ts"),
     Row(rules.NO_OFFSET, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
     Row(rules.NO_OFFSET, "epsilon_greedy_linear squarecb", "linucb_auto", _sets("oracle")),
     # the scale of the rewards
@@ -153,6 +155,10 @@ TABLE = (
     Row(rules.CLOSE_UNIT_SCALE, "gradient_bandit", "imed", _sets("rate")),
     Row(rules.UNIT_SCALE, "epsilon_greedy_lp", "ucb_n", _sets("c")),
     Row(rules.UNIT_SCALE, "club", None, _sets("alpha2")),
+    Row(rules.UNIT_SCALE, "sclub", None, _sets("alpha_theta")),
+    Row(rules.UNIT_SIZE, "kernel_ucb kernel_ts", None, _sets("alpha")),
+    Row(rules.UNIT_SIZE, "change_point_linucb", None, _knows_norm),
+    Row(rules.UNIT_NORM, "glm_ucb gloc ecolog", None, _sets("parameter_norm")),
     Row(rules.UNIT_SCALE, "g_optimal", None, _needs_no_accuracy),
     Row(rules.UNIT_SCALE, "net_elimination", None, _sets("epsilon")),
     Row(rules.UNIT_WIDTH, _LINUCB, None, _sets("alpha")),
@@ -173,7 +179,8 @@ TABLE = (
     Row(rules.EARLY_REWARDS, "ids"),
     Row(rules.FEW_ARMS, _TRY_EACH_ARM, RANDOM_ORDER, _has_random_ties),
     Row(rules.MANY_EPISODES, "ucbvi", "ucbvi_practical", _sets("c")),
-    Row(rules.OPTIMISTIC_START, "club dis_linucb", _SMALL_RIDGE, _sets("ridge", "alpha")),
+    Row(rules.OPTIMISTIC_START, "club sclub dis_linucb", _SMALL_RIDGE, _sets("ridge", "alpha")),
+    Row(rules.OPTIMISTIC_START, "kernel_ucb", None, _sets("alpha")),
     Row(rules.ONE_BANDIT, "gosine gosine_async", "sharing_ucb"),
     Row(rules.UNIQUE_OBSERVERS, "exp3_g"),
     Row(rules.UNSORTED_ARMS, "cucb dueling_elimination epsilon_greedy_linear", RANDOM_ORDER),
