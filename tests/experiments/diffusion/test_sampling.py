@@ -12,7 +12,7 @@ from bandits import load, trial
 from bandits.analysis.plots.trials.quality import draw_quality
 from bandits.cli.agent_names import choose_trials
 from bandits.errors import BadParameter
-from bandits.experiments.diffusion import sampling_study
+from bandits.experiments.diffusion import sampling_study, sampling_trials
 from bandits.neural.batch import Batch
 from bandits.neural.methods.diffusion.models.network import REFERENCES, run_scheduler
 from bandits.neural.methods.diffusion.samplers import register_sampler
@@ -150,6 +150,8 @@ def test_faulty_sampler_fails_in_one_line(sampler, message):
         ("+ddim(spacing=karras)", "spacing of ddim must be"),
         ("+ddim(prediction_type=v_prediction)", "takes no option"),
         ("+ddim(rescale_betas_zero_snr=True)", "takes no option"),
+        ("+unipc(solver_order=two)", "unipc cannot run"),
+        ("+PNDMScheduler", "PNDMScheduler cannot run with these options and 5 evaluations"),
         ("+DEISMultistepSheduler", "Did you mean 'DEISMultistepScheduler'"),
         ("+FlowMatchEulerDiscreteScheduler", "no method or trial"),
     ],
@@ -186,7 +188,7 @@ def test_cached_references_change_no_result():
 @pytest.fixture
 def colour_judge(monkeypatch):
     """KID on the mean colours of images."""
-    monkeypatch.setattr(sampling_study, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
+    monkeypatch.setattr(sampling_trials, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
 
 
 def test_pipeline_gets_kid_and_pictures(tmp_path, colour_judge):

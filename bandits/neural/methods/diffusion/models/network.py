@@ -44,7 +44,9 @@ class Network:
         metrics: The values of `log`, by ``evaluated`` and metric.
     """
 
-    def __init__(self, model: EpsModel, schedule: Schedule, scale: float = 0, cond: Any = None, uncond: Any = None):
+    def __init__(
+        self, model: EpsModel, schedule: Schedule, scale: float = 0, cond: Any = None, uncond: Any = None
+    ) -> None:
         self.schedule = schedule
         self.scale = scale
         self.guided = scale not in (0, 1)
@@ -54,7 +56,8 @@ class Network:
         self.after_pass: Callable[[], None] = lambda: None
         self.metrics: dict[tuple[int, str], float] = {}
         self._model = model
-        self._cond, self._uncond = cond, uncond
+        self._cond = cond
+        self._uncond = uncond
         self._indices = np.arange(len(schedule))
         self._log_sigmas = np.log(1 / np.array(schedule.alphas) - 1) / 2
 
@@ -64,7 +67,8 @@ class Network:
 
     def pair(self, x: Tensor, sigma: float) -> tuple[Tensor, Tensor]:
         """Predict the noise with and without the condition. That is one call of a ``guided`` network."""
-        z, t = x / math.hypot(1, sigma), self._find_index(sigma)
+        z = x / math.hypot(1, sigma)
+        t = self._find_index(sigma)
         return self._evaluate(z, t, self._cond), self._evaluate(z, t, self._uncond)
 
     def eps(self, z: Tensor, t: Tensor | float, cond: None = None) -> Tensor:
@@ -127,7 +131,8 @@ def solve_finely(network: Network, z: Tensor, calls: int) -> Tensor:
         norm = math.hypot(1, sigma)
         return sigma / norm * (network(z * norm, sigma) - sigma / norm * z)
 
-    lowest, highest = network.sigma(0), network.sigma(len(network.schedule) - 1)
+    lowest = network.sigma(0)
+    highest = network.sigma(len(network.schedule) - 1)
     for start, end in pairwise(np.linspace(math.log(highest), math.log(lowest), (calls - 1) // 4 + 1).tolist()):
         h = end - start
         k1 = compute_slope(z, start)
