@@ -199,8 +199,9 @@ def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> 
 
     has_budgets = costs_differ and bool(_find_budget_parameter(points[0].variant))
     _scale_y_axis(axis, [p.mean for p in points if p in marked_points or (has_budgets and p.mean > negligible)])
-    _draw_levels(axis, line_points, has_budgets=has_budgets)
+    levels = _fit_levels(axis, line_points)
     clip_to_unit_interval(axis, (point.mean for point in points))
+    _draw_levels(axis, levels, has_budgets=has_budgets)
     if line_points and not costs_differ:
         axis.set_xlim(-0.5, 1.15 * len(marked_points) - 0.6)  # room for the labels of the horizontal lines
 
@@ -254,8 +255,8 @@ def _scale_y_axis(axis: Axes, values: Sequence[float]) -> None:
         axis.set_ylim(low - 0.15 * (high - low), high + 0.15 * (high - low))
 
 
-def _draw_levels(axis: Axes, points: Sequence[Point], *, has_budgets: bool) -> None:
-    """Draw controls as labelled horizontal lines; for a control far outside, write its name and value at the edge."""
+def _fit_levels(axis: Axes, points: Sequence[Point]) -> list[Point]:
+    """Widen the y axis for the nearby controls, and return them. Write the values of the others at the edge."""
     above: list[str] = []
     below: list[str] = []
     inside = []
@@ -270,12 +271,16 @@ def _draw_levels(axis: Axes, points: Sequence[Point], *, has_budgets: bool) -> N
             outside.append(f"{point.method}: {number(point.mean, 3)}")
     _annotate_edge(axis, "\n".join(f"{text} ↑" for text in dict.fromkeys(above)), 0.97, "top")
     _annotate_edge(axis, "\n".join(f"{text} ↓" for text in dict.fromkeys(below)), 0.03, "bottom")
+    return inside
 
+
+def _draw_levels(axis: Axes, points: Sequence[Point], *, has_budgets: bool) -> None:
+    """Draw controls as labelled horizontal lines, once the y limits are final."""
     # Curves over budgets approach a level from the worse side, and on the right. So its label stands opposite.
     is_below = has_budgets and any(point.better == "smaller" for point in points)
     to_fraction = axis.transScale + axis.transLimits
     labels: dict[float, list[str]] = {}  # lines that are too close for a label each share one label
-    for point in sorted(inside, key=lambda point: point.mean, reverse=not is_below):
+    for point in sorted(points, key=lambda point: point.mean, reverse=not is_below):
         axis.axhline(point.mean, color=_GREY, linewidth=1, linestyle=":")
         height = to_fraction.transform((1, point.mean))[1] - 0.01 * is_below
         label_height = next((other for other in labels if abs(other - height) < 1 / _MAX_LABELS), height)
