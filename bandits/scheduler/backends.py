@@ -156,9 +156,10 @@ def _describe_backend(backend: str, queue: TaskQueue, workers: int) -> str:
 
 def _choose_ray_task(queue: TaskQueue, workers: int, ray: RayBackend) -> Task | None:
     """Hand out GPU tasks first, until one of them waits. Later tasks are then sized by what the earlier ones took."""
-    shares = [task.job.gpus for task, _ in queue.running.values()]
+    shares = [task.job.gpus for task, _ in queue.running.values() if task.job.gpus]
     taken = sum(share for share in shares if share <= ray.gpus)  # a larger task waits for a node that has room
-    gpu_task = queue.next(workers, None, lambda job: job.gpus > 0) if taken <= ray.gpus else None
+    has_room = taken <= ray.gpus and len(shares) < max(ray.cores, 1)  # Ray reserves no core for a GPU task
+    gpu_task = queue.next(workers, None, lambda job: job.gpus > 0) if has_room else None
     return gpu_task or queue.next(workers, None, lambda job: not job.gpus)
 
 

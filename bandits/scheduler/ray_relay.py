@@ -216,9 +216,9 @@ class _Dispatcher:
         # A worker outlives its task, so that models are loaded once. Each state of the user's code gets separate
         # workers, because a reused worker would keep the modules of the earlier code.
         runtime = {"env_vars": {"BANDITS_USER_CODE": code.state}} if code.state else None
-        remote = partial(ray.remote, num_cpus=1.0, max_retries=0, runtime_env=runtime)  # the task queue retries
-        self._in_reused_worker = cache(lambda gpus: remote(num_gpus=gpus, max_calls=0)(execute_on_node))
-        self._in_new_worker = cache(lambda gpus: remote(num_gpus=gpus, max_calls=1)(execute_in_new_worker))
+        remote = partial(ray.remote, max_retries=0, runtime_env=runtime)  # the task queue retries
+        self._in_reused_worker = cache(lambda gpus: remote(**_request(gpus), max_calls=0)(execute_on_node))
+        self._in_new_worker = cache(lambda gpus: remote(**_request(gpus), max_calls=1)(execute_in_new_worker))
 
         self._resources: Mapping[str, float] = {}
         self._polled_at = -_POLL_S
@@ -279,6 +279,15 @@ class _Dispatcher:
         if isinstance(reply, Unfinished):
             self.files.record_request(reply)
         self._outbox.send(reply, rows)
+
+
+def _request(gpus: float) -> dict[str, float]:
+    """Return the resources of a task, such that a GPU task never waits for a core.
+
+    Ray has no priorities, and may give every core that becomes free to the next task of a simulation. So a CPU task
+    leaves a thousandth of its core, in which GPU tasks fit. A node without cores still gets no task.
+    """
+    return {"num_gpus": gpus, "num_cpus": 0.0001 if gpus else 0.999}
 
 
 _Reply = tuple[Result | Unfinished | BackendLost, PickleBuffer | None]

@@ -32,19 +32,35 @@ def test_ray_accepts_the_documented_launcher_config():
         assert "ray start" in " ".join(config[f"{role}_start_ray_commands"])
 
 
-def test_slurm_scripts_produce_a_figure_despite_a_missing_job(bandits, tmp_path):
+@pytest.fixture
+def run_job(bandits, tmp_path):
     """A shell reads the scripts, with the variables that SLURM sets; their commands then run in this process."""
     (tmp_path / "bandits-env/bin").mkdir(parents=True)
     (tmp_path / "bandits-env/bin/activate").write_text('bandits() { echo "$@"; }')
 
-    def run_job(script: str, **slurm: str) -> None:
+    def run(script: str, kind: str = "regret", **slurm: str) -> None:
         environment = os.environ | {"HOME": str(tmp_path), "SLURM_CPUS_PER_TASK": "1"} | slurm
         smaller = FILES[script].replace("--replications 2000", "--smoke --only ucb1 --replications 30")
-        smaller = smaller.replace('/20"', '/3"')
+        smaller = smaller.replace('/20"', '/3"').replace("--device cuda", "--device cpu --smoke --batch 2")
+        smaller = smaller.replace("bandits plot", f"bandits plot --kind {kind}")
         lines = subprocess.run(["sh", "-c", smaller], env=environment, capture_output=True, text=True, check=True)
         for line in lines.stdout.splitlines():
             assert bandits(*line.split()).code == 0, line
 
+    return run
+
+
+def test_gpu_script_gives_the_results_of_one_machine(run_job, bandits):
+    pytest.importorskip("torch")
+    for part in range(1, 5):
+        run_job("gpu.sbatch", SLURM_ARRAY_TASK_ID=str(part))
+    run_job("finish.sbatch", kind="overview")
+
+    assert bandits("run", "gaussian_ddim", "--device", "cpu", "--smoke", "--batch", 2, "--out", "one").code == 0
+    assert load("results/whole").to_pandas().equals(load("one").to_pandas())
+
+
+def test_slurm_scripts_produce_a_figure_despite_a_missing_job(run_job, tmp_path):
     run_job("study.sbatch", SLURM_ARRAY_TASK_ID="1", SLURM_ARRAY_TASK_COUNT="3")
     run_job("study.sbatch", SLURM_ARRAY_TASK_ID="3", SLURM_ARRAY_TASK_COUNT="1")  # submitted alone, by --array=3
     run_job("finish.sbatch")

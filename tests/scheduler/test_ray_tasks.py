@@ -1,4 +1,4 @@
-"""Tasks on Ray: a job is sent once, GPU tasks are worth their process, and a simulation leaves them a core."""
+"""Tasks on Ray: a job is sent once, GPU tasks are worth their process, and never wait for a simulation."""
 
 from __future__ import annotations
 
@@ -150,19 +150,27 @@ def test_gpu_tasks_come_first_until_one_waits():
     for task in (queue.next(4), queue.next(4)):
         queue.settle(Result(task, None, estimate=task.job.estimate()))
 
-    tasks = [_choose_ray_task(queue, 4, SimpleNamespace(gpus=1.0)) for _ in range(5)]
+    tasks = [_choose_ray_task(queue, 4, SimpleNamespace(gpus=1.0, cores=4)) for _ in range(5)]
 
     assert [task.job.key for task in tasks] == ["trial"] * 3 + ["simulation"] * 2
+    assert _choose_ray_task(queue, 4, SimpleNamespace(gpus=8.0, cores=3)).job.key == "simulation"
+
+
+@pytest.mark.parametrize("cores", [1, 64, 512])
+def test_simulation_leaves_room_for_gpu_tasks_and_not_for_more_of_its_own(cores):
+    left = cores - cores * ray_relay._request(0.0)["num_cpus"]
+
+    assert cores * ray_relay._request(0.5)["num_cpus"] <= left < ray_relay._request(0.0)["num_cpus"]
 
 
 @pytest.mark.slow
-def test_trial_gets_the_only_core_while_a_simulation_goes_on(monkeypatch):
+def test_trial_plays_while_a_simulation_has_the_only_core(monkeypatch):
     pytest.importorskip("ray")
     cloudpickle = pytest.importorskip("cloudpickle")
     monkeypatch.setattr(cloudpickle.cloudpickle, "_PICKLE_BY_VALUE_MODULES", {__name__})
     for name, value in QUIET.items():
         monkeypatch.setenv(name, value)
-    simulation = Nap("simulation", replications=100, seconds=2.0, gpus=0.0, instance=bytes(10**6))
+    simulation = Nap("simulation", replications=60, seconds=2.0, gpus=0.0, instance=bytes(10**6))
     finished = []
 
     def play(job):
@@ -185,4 +193,4 @@ def test_trial_gets_the_only_core_while_a_simulation_goes_on(monkeypatch):
         thread.join()
 
     assert [count for key, count in finished if key == "trial"] == [None, 4], "measured, and played in one process"
-    assert finished.count(("simulation", 1)) < 100
+    assert finished.count(("simulation", 1)) < simulation.replications

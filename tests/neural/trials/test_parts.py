@@ -97,7 +97,7 @@ def test_each_part_has_the_models_that_it_needs(tmp_path):
 
         def run(self, batch):
             codec = batch.trained("ae16", 0, steps=40, width=32)
-            batch.log(0, "sum", codec.encode(batch.noise.normal(1, 16, 16)).flatten(1).sum(1))
+            batch.log(0, "sum", codec.encode(batch.noise("x").normal(1, 8, 8)).flatten(1).sum(1))
 
     study = NeuralExperiment(name="trained", trials=[trial("reconstruct")], replications=3)
     parts = play_parts(study, tmp_path, (1, 2), 2)
