@@ -80,7 +80,7 @@ class LogisticPolicy(LinearPolicy):
 
     def _get_model(self, action: IntArray) -> IntArray:
         """Return the model of the played arm in each lane, (B,)."""
-        return action % self.theta.shape[1]
+        return action % len(self.models.gram)
 
     def _take(self, table: FloatArray, model: IntArray) -> FloatArray:
         """Return a copy (n, B) of one model's column in each lane of a table (n, M, B)."""

@@ -134,7 +134,7 @@ class ChangePointLinUCB(LinearPolicy):
         """Test every model, let the models that pass learn, and renew the pool."""
         n_regressions = self.count.shape[1]
         played = action % n_regressions, self._lanes
-        for place in np.flatnonzero(self.in_use.any(axis=1)):
+        for place in np.flatnonzero(self.in_use.any(axis=1)).tolist():
             mean, width = self._predict(place, self._chosen[:, None], n_regressions)
             is_tested = self.in_use[place] & (weight > 0.0)
             fails = np.abs(mean[played] - reward) > width[played] + self._noise_bound
@@ -147,7 +147,7 @@ class ChangePointLinUCB(LinearPolicy):
 
         badness, margin = self._compute_badness()
         self.in_use &= badness <= margin + self.delta1
-        needs_model = ~(self.in_use & (badness <= margin + self.delta1 / 5.0)).any(axis=0)
+        needs_model = np.count_nonzero(self.in_use & (badness <= margin + self.delta1 / 5.0), axis=0) == 0
         if needs_model.any():
             self._add_models(np.where(self.in_use, badness, np.inf).argmax(axis=0), needs_model)
             badness, margin = self._compute_badness()

@@ -148,13 +148,14 @@ def _merge(users: Users, clusters: Clusters, alpha_theta: float, rewards_apart: 
         is_ready = clusters.sizes[:, b] > 0
         for i in range(is_ready.size):
             is_ready[users.cluster[i, b]] &= users.marked[i, b]
-        ready = np.flatnonzero(is_ready)
+        ready = [j for j in range(is_ready.size) if is_ready[j]]
 
         for position, j in enumerate(ready):
             for k in ready[position + 1 :]:
                 if is_ready[j] and is_ready[k] and _are_close(clusters, j, k, b, alpha_theta, rewards_apart):
-                    for i in np.flatnonzero(users.cluster[:, b] == k):
-                        users.cluster[i, b] = j
+                    for i in range(is_ready.size):
+                        if users.cluster[i, b] == k:
+                            users.cluster[i, b] = j
                     _refit(users, clusters, j, b, ridge)
                     clusters.sizes[k, b] = 0
                     is_ready[k] = False
