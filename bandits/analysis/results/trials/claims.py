@@ -231,10 +231,9 @@ def _describe_outcomes(outcomes: Sequence[Outcome]) -> str:
 
     better = sum(outcome.gain.separated and outcome.gain.mean > 0 for outcome in outcomes)
     worse = sum(outcome.gain.separated and outcome.gain.mean < 0 for outcome in outcomes)
-    names = {outcome.methods for outcome in outcomes}
-    subject, other = "the best method", "the one that it is compared with"
-    if len(names) == 1:
-        subject, other = names.pop()
+    subjects, others = ({outcome.methods[side] for outcome in outcomes} for side in (0, 1))
+    subject = subjects.pop() if len(subjects) == 1 else "the best method"
+    other = others.pop() if len(others) == 1 else "the one that it is compared with"
     tasks = count(len(outcomes), "task")
     undecided = len(outcomes) - better - worse
     if better + worse:
