@@ -33,7 +33,6 @@ from tuned_controls import (
 )
 
 from bandits import Context, Feedback, Problem, agent, environment, register_environment, simulate
-from bandits.cli.catalogue import RECOMMENDED_AGENTS
 from bandits.numerics.kernels import inner_products
 from bandits.protocol import FloatArray
 from bandits.simulation.outcomes import play_outcomes
@@ -43,7 +42,7 @@ SEED = 8200  # had no part in the design of any agent
 QUANTILE = 0.99
 SLOW_AGENTS = ("stacked_ucb",)  # play with immediate feedback only
 STUCK_HORIZON = 10_000
-STUCK_REPLICATIONS = {"stacked_ucb": 100, "hashed_ucb": 100}  # for other agents, 1,000
+STUCK_REPLICATIONS = 1000
 LATE_REWARDS = {"immediate": {}, "delay 100": {"delay": 100}, "batches of 200": {"batch_every": 200}}
 LATE_MESSAGES = {
     "immediate": {},
@@ -325,14 +324,13 @@ def measure_cells(setting):
 def summarise_stuck(setting, player):
     """Return an agent's row of ``--stuck``. In a team, the mean regret of the learners counts."""
     instance = setting.adverts
-    replications = STUCK_REPLICATIONS.get(player.name, 1000)
     rounds = [STUCK_HORIZON // 2, STUCK_HORIZON]
-    sizes = {"horizon": STUCK_HORIZON, "replications": replications, "checkpoints": rounds}
+    sizes = {"horizon": STUCK_HORIZON, "replications": STUCK_REPLICATIONS, "checkpoints": rounds}
     log = simulate(instance, player, seed=setting.sample.seed, **sizes)
 
     half, full = (log.to_pandas(at=t)["regret"].to_numpy() / instance.given.get("n_learners", 1) for t in rounds)
     is_stuck = full - half > 0.9 * StressAdverts.smallest_gap * STUCK_HORIZON / 2
-    return f"| `{player.label}` | {full.mean():.0f} | {100 * is_stuck.mean():.1f} % of {replications:,} |"
+    return f"| `{player.label}` | {full.mean():.0f} | {100 * is_stuck.mean():.1f} % of {STUCK_REPLICATIONS:,} |"
 
 
 def describe_cell(cell):
@@ -368,8 +366,7 @@ def main():
     if options.stuck:
         print("| agent | regret | stuck |\n|---|--:|--:|")
         for setting in (SETTINGS[name](options.seed) for name in options.settings):
-            for player in (one for one in setting.recommended if one.label in RECOMMENDED_AGENTS):
-                print(summarise_stuck(setting, player), flush=True)
+            print(summarise_stuck(setting, setting.recommended[0]), flush=True)
         return
 
     print(f"| agent | controls | median ratio | cells won, lost | {100 * QUANTILE:g} % quantile | worst ratio |")

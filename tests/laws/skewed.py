@@ -52,7 +52,7 @@ def build_arms(name):
 
 SETTINGS = {
     "alone": build_arms,
-    "graph": lambda name: environment("graph_feedback", of=build_arms(name), graph=[[0, 3]]),
+    "graph": lambda name: environment("graph_feedback", of=build_arms(name), graph=[[0, 2]]),
     "team": lambda name: environment("multi_agent", of=build_arms(name), n_learners=2),
     "context": lambda name: environment(Tables, table=name),
 }
