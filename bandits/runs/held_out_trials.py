@@ -272,8 +272,11 @@ def _note_unequal_tuning(groups: Sequence[Sequence[Setting]], command: str) -> E
             reason = f"had settings from an earlier tuning, but not {_join_methods(others)}" if others else ""
 
         if favoured and others:
-            options = min((_suggest_tuning(settings, others[0]) for settings in favoured), key=len)
-            remedy = f"{command} {options}" if command else f"run the study again with {options}"
+            if is_tuned_by_default(others[0][0].trials[0]):
+                remedy = "leave out --tune, and any learning rate that you have given"
+            else:
+                options = min((_suggest_tuning(settings, others[0]) for settings in favoured), key=len)
+                remedy = f"{command} {options}" if command else f"run the study again with {options}"
             line = f"Not tuned equally: {_join_methods(favoured)} {reason}. To tune both: {remedy}"
             return {"unequal_tuning": line}
     return {}

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from ..analysis.results.caveats import list_caveats
-from ..analysis.results.log import load
+from ..analysis.results.log import Log, load
 from ..errors import BackendLost, BadParameter, PlayError
 from ..io.plugins.sources import is_installed
 from ..io.store.run_folder import RunFolder
@@ -20,6 +20,7 @@ from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.processes import exit_if_worker_importing
 from ..scheduler.progress import bars_on_terminal
 from ..scheduler.settings import Settings
+from ..simulation.cells.assumptions.notes import are_notes_shown
 from ..simulation.experiment import Experiment
 from ..text.terminal import remark
 from .code_state import find_diverged_modules
@@ -90,7 +91,10 @@ def run(
 
     for line in list_caveats(RunFolder(result.place)):
         remark(line)
-    return load(result.place)
+    log = load(result.place)
+    if isinstance(log, Log):
+        log._has_warned = are_notes_shown()
+    return log
 
 
 def run_study(

@@ -10,9 +10,8 @@ data. It needs Linux.
 from __future__ import annotations
 
 import argparse
+import multiprocessing
 import re
-import subprocess
-import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -31,8 +30,14 @@ from bandits.neural.methods.peft.tuners import Probe
 
 CPU = torch.device("cpu")
 BATCH = Batch(1, [0], CPU, n_kept=0)
+METHODS = ("lora", "full")
 RATE = 1e-4
 HELD_OUT = 32
+
+
+def build_trial(method: str, arguments: dict[str, Any]) -> Any:
+    """Return the trial of a method, with the parameters of the command line."""
+    return trial("fine_tune", method=method, lr=RATE, held_out=HELD_OUT, **arguments).build()
 
 
 def make_plain_loop(task: Any, method: str) -> tuple[Callable[[Any], None], Callable[[Any], Any]]:
@@ -56,8 +61,9 @@ def make_plain_loop(task: Any, method: str) -> tuple[Callable[[Any], None], Call
     return step, compute_loss
 
 
-def compare_times(instance: Any, method: str) -> tuple[float, float]:
+def compare_times(method: str, arguments: dict[str, Any]) -> tuple[float, float]:
     """Return the median CPU seconds of a plain step, and the median ratio of the trial's step to it."""
+    instance = build_trial(method, arguments)
     task = load_task(instance._source)
     training = instance._prepare(task.load_model(), BATCH.torch_seed)
     plain_step, _ = make_plain_loop(task, method)
@@ -72,8 +78,9 @@ def compare_times(instance: Any, method: str) -> tuple[float, float]:
     return median(plain for plain, _ in pairs), median(ratio for _, ratio in pairs)
 
 
-def measure_memory(instance: Any, method: str, side: str) -> float:
+def measure_memory(method: str, arguments: dict[str, Any], side: str) -> float:
     """Train and evaluate, and return the growth of the peak resident memory in MB."""
+    instance = build_trial(method, arguments)
     task = load_task(instance._source)
     sizes = {"lr": RATE, **instance._sizes}
     batches = FineTuning(Probe(), task.load_model(layers=1), task, BATCH.torch_seed, **sizes).batches
@@ -97,26 +104,23 @@ def read_status(name: str) -> float:
 
 
 def main() -> None:
-    """Print a line for LoRA, and one for full fine-tuning."""
+    """Print both ratios for LoRA and for full fine-tuning."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("--model", required=True)
     parser.add_argument("--text", required=True, help="a table with the columns text and label")
     parser.add_argument("--steps", type=int, default=20)
-    parser.add_argument("--memory", nargs=2, metavar=("METHOD", "SIDE"), help="measure only this, in this process")
-    arguments = parser.parse_args()
+    arguments = vars(parser.parse_args())
 
-    def build(method: str) -> Any:
-        data = {"model": arguments.model, "text": arguments.text}
-        return trial("fine_tune", method=method, steps=arguments.steps, lr=RATE, held_out=HELD_OUT, **data).build()
-
-    if arguments.memory:
-        print(measure_memory(build(arguments.memory[0]), *arguments.memory))
-        return
-    for method in ("lora", "full"):
-        seconds, ratio = compare_times(build(method), method)
-        commands = ([sys.executable, *sys.argv, "--memory", method, side] for side in ("plain", "trial"))
-        plain, own = (float(subprocess.check_output(command)) for command in commands)
-        print(f"{method}: step {ratio:.2f} x {1000 * seconds:.0f} ms; memory {own / plain:.2f} x {plain:.0f} MB")
+    load_task(build_trial("lora", arguments)._source).load_model(
+        layers=1
+    )  # the processes inherit the imports and the data
+    with multiprocessing.get_context("fork").Pool(1, maxtasksperchild=1) as pool:
+        for method in METHODS:
+            plain, own = (pool.apply(measure_memory, (method, arguments, side)) for side in ("plain", "trial"))
+            print(f"{method}: peak memory {own / plain:.2f} x {plain:.0f} MB", flush=True)
+    for method in METHODS:
+        seconds, ratio = compare_times(method, arguments)
+        print(f"{method}: step {ratio:.2f} x {1000 * seconds:.0f} ms", flush=True)
 
 
 if __name__ == "__main__":

@@ -70,6 +70,7 @@ class FineTune(MethodTrial):
     larger_is_better: ClassVar = ("accuracy", "token_accuracy")
     smaller_is_better: ClassVar = ("loss",)
     counts: ClassVar = ("trainable", "changed", "state_bytes", "activation_bytes")
+    naming_parameters: ClassVar = ("tries",)  # so more tries keep the stored ones
     where: ClassVar = {"model": "weights", "text": "text_digest", "images": "images_digest"}
     task: ClassVar = ("model", "layers", "text", "images", "length", "size", "text_column", "label_column", "split")
 

@@ -23,6 +23,7 @@ from bandits.neural.methods.peft.tuners import Tuner, linear_layers, register_tu
 from bandits.neural.trials import checkpoints
 from bandits.neural.trials.cells import TrialCell
 from bandits.neural.trials.job import TrialJob
+from bandits.neural.trials.tuning_settings import group_settings
 
 peft = pytest.importorskip("peft")
 transformers = pytest.importorskip("transformers")
@@ -245,6 +246,14 @@ def test_full_fine_tuning_holds_four_copies_of_its_weights(declare):
 
     assert frozen["state_bytes"] == 4 * full["trainable"]
     assert full["state_bytes"] == pytest.approx(4 * frozen["state_bytes"], rel=0.001)
+
+
+def test_more_tries_widen_the_rates_and_keep_the_keys_of_the_former_ones(declare):
+    few, many = (group_settings([declare(method="full", lr=None, tries=tries)])[0] for tries in (3, 5))
+
+    assert [setting.values["lr"] for setting in many] == [1e-4, 3e-4, 3e-5, 1e-3, 1e-5]
+    few_keys, many_keys = ([TrialCell(setting.trials[0], 0, 1).key for setting in each] for each in (few, many))
+    assert few_keys == many_keys[:3]
 
 
 def test_peft_gets_another_seed_in_each_replication(declare):

@@ -211,7 +211,7 @@ def _join_completions(source: Source, table: Any, tokenizer: Any) -> Task:
         if question and answer:
             x[row, : len(context) + len(answer) - 1] = torch.tensor(context + answer[:-1])
             y[row, len(context) - 1 : len(context) + len(answer) - 1] = torch.tensor(answer)
-            prompt_of_row[row] = tuple(question[-(source.length // 2 - 1) :])  # the part that no cut removes
+            prompt_of_row[row] = tuple(question)
 
     rows_by_prompt: dict[tuple[int, ...], list[int]] = {}
     for row in filter(prompt_of_row.__contains__, _list_distinct(torch.cat([x, y], 1))):
