@@ -27,6 +27,7 @@ _SCHEDULE = {"rate": 1.0, "rises": 0.1, "falls": 0.5}  # shares of the steps for
 _CURVE_POINTS = 5
 _CURVE_ROWS = 128  # of the validation part
 _PROBE_ITERATIONS = 2000  # of L-BFGS, which stops earlier at its tolerance
+_CHUNK_ENTRIES = 2**20
 _CHECKPOINT_SPACING = 20  # times the duration of writing a checkpoint
 
 
@@ -110,8 +111,9 @@ class FineTuning:
         steps = len(self.batches)
         curve_steps = {math.ceil(steps * k / _CURVE_POINTS) for k in range(_CURVE_POINTS + 1)} if with_curves else ()
         with tempfile.TemporaryFile() as initial:  # a copy in memory would distort the comparison of memory
-            for weight in self.tuner.weights:
-                np.save(initial, _to_bytes(weight))
+            weights = list(self.tuner.weights)
+            for chunk in _iter_chunks(weights):
+                np.save(initial, chunk)
             first, losses = self._resume(batch)
             due_at = time.monotonic() + 3 * checkpoints.EVERY_S
             for t in range(first, steps + 1):
@@ -126,7 +128,7 @@ class FineTuning:
                     due_at = self._save_checkpoint(batch, t, losses)
 
             initial.seek(0)
-            changed = sum(_count_changes(np.load(initial), _to_bytes(weight)) for weight in self.tuner.weights)
+            changed = sum(int(np.count_nonzero(np.load(initial) != chunk)) for chunk in _iter_chunks(weights))
         return changed + sum(weight.numel() for weight in self.head.parameters())
 
     def step(self, t: int) -> list[Tensor]:
@@ -265,13 +267,11 @@ def _compute_cross_entropy(logits: Tensor, targets: Tensor, reduction: str = "me
     return cross_entropy(logits.flatten(0, -2), targets.flatten(), ignore_index=IGNORED, reduction=reduction)
 
 
-def _to_bytes(weight: Tensor) -> Any:
-    """Return the bytes of each entry, (n, bytes), for any dtype."""
-    return weight.detach().cpu().reshape(-1, 1).contiguous().view(torch.uint8).numpy()
-
-
-def _count_changes(before: Any, after: Any) -> int:
-    return int((before != after).any(1).sum()) if before.shape == after.shape else len(after)
+def _iter_chunks(weights: list[Tensor]) -> Iterator[Any]:
+    """Yield the entries of weights as small arrays, whose copies take little memory."""
+    for weight in weights:
+        for chunk in weight.detach().flatten().split(_CHUNK_ENTRIES):
+            yield chunk.to("cpu", torch.promote_types(chunk.dtype, torch.float32)).numpy()
 
 
 def _count_bytes(value: Any, seen: set[Any]) -> int:
