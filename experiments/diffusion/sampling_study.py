@@ -25,7 +25,7 @@ EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="sampling",
         summary="Sample quality against network evaluations: the schedulers of diffusers, and your samplers.",
-        **_declare("sample_mixture", ("converged", "exact"), _PLAIN + _GUIDED),
+        **_declare("sample_mixture", ("converged", "exact"), [*_PLAIN, *_GUIDED]),
         replications=8,
         smoke={"replications": 2, "*.samples": 128},
         pretrained=NeuralExperiment(

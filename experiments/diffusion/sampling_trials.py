@@ -309,6 +309,7 @@ class SamplePipeline(ShowsPhotographs, Sampling):
         from bandits.neural.pipelines.stable_cascade import SIDE, StableCascade
 
         pipeline: Any = batch.pretrained(self.model, self.weights, family="denoiser", dtype=self.dtype)
+        self._decode: Callable[[Tensor], Tensor]
         if isinstance(pipeline, StableCascade):  # its decoder draws noise, which all methods share
             shape = pipeline.shape(self.size or SIDE)
             self._decode = lambda z: pipeline.decode(z, self.prompt, [torch.Generator().manual_seed(batch.torch_seed)])

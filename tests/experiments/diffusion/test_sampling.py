@@ -227,3 +227,14 @@ def test_flow_is_refused_with_the_reason(bandits, tmp_path):
 
     assert result.code == 2
     assert "a rectified flow. Flows have schedulers and time steps of their own" in " ".join(result.err.split())
+
+
+@pytest.mark.slow
+def test_tuning_chooses_a_spacing_for_each_method(bandits):
+    selection = ["--agents", "heun(evaluations=5),converged(evaluations=5)", "--set", "*.fine=9"]
+
+    result = bandits("run", "sampling", *selection, "--smoke", "--tune", 2, "--pdb", "--out", "run")
+
+    assert result.code == 0, result.err
+    options = {record.parameters["method"]: record.parameters["options"] for record in load("run").trials}
+    assert options == {"converged": None, "heun": {"spacing": "trailing"}}, "the others have far larger errors"
