@@ -69,6 +69,7 @@ def test_note_names_the_breach_and_the_remedy(instance, player, words):
         (build_graph(PATH, Change()), "exp3_set", {}),
         (environment("ranking", attraction=[0.001, 0.002, 0.001], n_places=2), "cts", {}),
         (build_federation(Change()), "centralised", {}),
+        (build_federation(Change(), own_share=0.3), agent("centralised", pooled=True), {}),
         (CHANNELS, agent("ucb1", tie="random"), {}),
         (environment("failures"), agent("gp_ucb", center=0.1, spread=0.3, scale=0.3), {}),
         (NEW_FEATURES.with_parameters(sd=30.0, parameter_norm=50.0), "linucb", {}),

@@ -91,7 +91,8 @@ def _is_from(*folders: str, names: str = "") -> Exemption:
 
 def _pools_objective(agent: Spec, facts: InstanceFacts) -> bool:
     design = facts.problem.design
-    return design is not None and design.has_common_objective and agent.name in _POOLING.split()
+    is_common = design is not None and design.has_common_objective
+    return bool(agent.parameters.get("pooled")) or (is_common and agent.name in _POOLING.split())
 
 
 def _plays_apart(agent: Spec, facts: InstanceFacts) -> bool:
