@@ -60,6 +60,10 @@ def _knows_norm(agent: Spec, facts: InstanceFacts) -> bool:
     return is_declared or _sets("parameter_norm", "prior_sd", "oracle")(agent, facts)
 
 
+def _knows_norm_or_range(agent: Spec, facts: InstanceFacts) -> bool:
+    return _knows_norm(agent, facts) or facts.problem.reward_range is not None
+
+
 def _has_wide_prior(agent: Spec, facts: InstanceFacts) -> bool:
     return _has_flat_prior(agent, facts) or _knows_norm(agent, facts)
 
@@ -158,7 +162,7 @@ TABLE = (
     Row(rules.UNIT_SCALE, "club", None, _sets("alpha2")),
     Row(rules.UNIT_SCALE, "sclub", None, _sets("alpha_theta")),
     Row(rules.UNIT_SIZE, "kernel_ucb kernel_ts", None, _sets("alpha")),
-    Row(rules.UNIT_SIZE, "change_point_linucb", None, _knows_norm),
+    Row(rules.UNIT_SIZE, "change_point_linucb", None, _knows_norm_or_range),
     Row(rules.UNIT_NORM, "glm_ucb gloc ecolog", None, _sets("parameter_norm")),
     Row(rules.UNIT_SCALE, "g_optimal", None, _needs_no_accuracy),
     Row(rules.UNIT_SCALE, "net_elimination", None, _sets("epsilon")),
