@@ -234,7 +234,7 @@ INSTANCES = {
     "two bandits": Instance(build_two_bandits, TEAMS, LEARNERS),
     "contextual team": Instance(build_contextual_team, ("club", "sclub", "dis_linucb"), ARMS | UNITS),
     "channels": Instance(list_arms("channels", "means"), ("mc_top_m", "musical_chairs", "sic_mmab"), horizon=6000),
-    "shared context": Instance(partial(build_treatments, "gaussian"), CONTEXTS, ARMS | UNITS | MILD_SCALES),
+    "shared context": Instance(partial(build_treatments, "gaussian"), CONTEXTS, ARMS | UNITS),
     "features of arms": Instance(partial(build_treatments, "gaussian", per_arm=True), CONTEXTS, ARMS | UNITS),
     "contextual clicks": Instance(partial(build_treatments, "clicks"), CONTEXTS, ARMS | UNITS),
     "rare contextual clicks": Instance(partial(build_treatments, "rare"), CONTEXTS, is_easy=False),

@@ -30,7 +30,7 @@ class _Scales(NamedTuple):
 
 
 _USUAL_SCALES = _Scales((0.1, 4.0), (0.2, 8.0))
-_CLOSE_SCALES = _Scales((0.5, 3.0), (0.51, 3.0))  # for a parameter in units of reward, such as a temperature
+_CLOSE_SCALES = _Scales((0.5, 2.5), (0.51, 3.0))  # for a parameter in units of reward, such as a temperature
 
 
 class Assumption(NamedTuple):
@@ -222,6 +222,7 @@ DECLARED_SCALE = Assumption("scale", "that rewards have the scale 1", _find_unde
 UNIT_SCALE = Assumption("scale", "rewards that vary by about 1", _find_other_scale)
 CLOSE_UNIT_SCALE = UNIT_SCALE._replace(find_breach=partial(_find_other_scale, scales=_CLOSE_SCALES))
 UNIT_SCALE_IF_UNBOUNDED = UNIT_SCALE._replace(find_breach=_find_other_unbounded_scale)
+CLOSE_SCALE_IF_UNBOUNDED = UNIT_SCALE._replace(find_breach=partial(_find_other_unbounded_scale, scales=_CLOSE_SCALES))
 FULL_RANGE = Assumption("scale", "rewards that span [0, 1]", _find_narrow_range)
 UNIT_INTERVAL = Assumption("scale", "rewards in [0, 1]", _find_other_range)
 UNIT_WIDTH = Assumption("scale", "a range of rewards that is 1 to 2 wide", _find_other_width)

@@ -151,7 +151,7 @@ TABLE = (
     Row(rules.DECLARED_SCALE, "etc", "rb_sda", _sets("m")),
     Row(rules.FULL_RANGE, _FOR_UNIT_INTERVAL, "horizon_index"),
     Row(rules.FULL_RANGE, "bayes_optimal"),
-    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "exp3_set exp3_g", "ucb_n", _sets("eta")),
+    Row(rules.CLOSE_SCALE_IF_UNBOUNDED, "exp3_set exp3_g", "ucb_n", _sets("eta")),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, _LINUCB, "linucb_auto", _follows_unit),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, "oful", "linucb_auto", _knows_norm),
