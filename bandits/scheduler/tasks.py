@@ -113,7 +113,8 @@ class Task:
             metadata["inputs"] = recorder.list_inputs()
         data = encode(output.rows, metadata | part)
         tensors = None if output.tensors is None else encode(output.tensors, part)
-        return Result(self, data, tensors=tensors, facts=output.facts, node=self.node and make_record(node_inputs))
+        record = make_record(node_inputs) if self.node else None
+        return Result(self, data, tensors=tensors, facts=output.facts, node=record)
 
     def _build_failure(self, cause: str) -> Result:
         remedy = suggest_memory_remedy(self.job.gpus)

@@ -1,4 +1,4 @@
-"""CPU time of the driver for a task on a Ray cluster: ``python benchmarks/speed/driver_cost.py [INSTANCE...]``, 2 min.
+"""CPU time of the driver for a task on a Ray cluster: ``python benchmarks/speed/driver_cost.py [INSTANCE...]``.
 
 One node on loopback runs real cells, but sleeps in place of playing, and returns the rows of 50 replications. So a
 small machine can keep several workers busy. The driver hands out the tasks and writes the log; the relay is its process
@@ -25,6 +25,7 @@ from bandits.simulation import job
 
 WORKERS = 4
 NAP_S = 0.6  # longer than Ray's lease of a worker, as real tasks are
+IDLE_S = 6.0
 WARM_UP_TASKS, MEASURED_TASKS = 30, 150
 REPLICATIONS, CHECKPOINTS = 50, 200  # of a task
 
@@ -47,20 +48,27 @@ class NappingJob(job.SimulationJob):
 
 
 class Stopwatch(SilentProgress):
-    """Notes the CPU seconds of the driver and of its children, before and after the measured tasks."""
+    """Notes the time and the CPU seconds of driver and relay, around the measured tasks and around an idle stretch."""
 
     def __init__(self, cluster: int) -> None:
         self.cluster = cluster
         self.tasks = 0
-        self.marks: list[tuple[float, float]] = []
+        self.marks: list[np.ndarray] = []
+
+    def mark(self) -> None:
+        own = [child for child in psutil.Process().children() if child.pid != self.cluster]
+        own += [child for parent in own for child in parent.children(recursive=True)]
+        relay = sum(sum(process.cpu_times()[:2]) for process in own)
+        self.marks.append(np.array([time.monotonic(), time.process_time(), relay]))
 
     def advance(self, key: str, count: int, seconds: float) -> None:
         self.tasks += 1
         if self.tasks in (WARM_UP_TASKS, WARM_UP_TASKS + MEASURED_TASKS):
-            own = [child for child in psutil.Process().children() if child.pid != self.cluster]
-            own += [child for parent in own for child in parent.children(recursive=True)]
-            self.marks.append((time.process_time(), sum(sum(process.cpu_times()[:2]) for process in own)))
+            self.mark()
         if len(self.marks) == 2:
+            for _ in range(2):  # the last tasks end, and then all is idle
+                time.sleep(IDLE_S)
+                self.mark()
             raise KeyboardInterrupt
 
 
@@ -83,7 +91,8 @@ def measure(name: str, address: str, cluster: int) -> None:
     with tempfile.TemporaryDirectory() as folder:
         start(study, f"{folder}/run", Settings(workers=1, ray_address=address), watch)
 
-    driver, relay = np.diff(watch.marks, axis=0)[0] / MEASURED_TASKS
+    busy, _, idle = np.diff(watch.marks, axis=0)
+    _, driver, relay = (busy - idle * busy[0] / idle[0]) / MEASURED_TASKS  # Ray's timers run with or without tasks
     cores = task_queue.TASK_SECONDS / max(driver, relay)
     print(
         f"{name:6} driver {1000 * driver:6.1f} ms   relay {1000 * relay:6.1f} ms   feeds {cores:5.0f} cores", flush=True

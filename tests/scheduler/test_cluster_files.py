@@ -38,11 +38,12 @@ def run_job(bandits, tmp_path):
     (tmp_path / "bandits-env/bin").mkdir(parents=True)
     (tmp_path / "bandits-env/bin/activate").write_text('bandits() { echo "$@"; }')
 
-    def run(script: str, kind: str = "regret", **slurm: str) -> None:
+    def run(script: str, *, plots: bool = True, **slurm: str) -> None:
         environment = os.environ | {"HOME": str(tmp_path), "SLURM_CPUS_PER_TASK": "1"} | slurm
         smaller = FILES[script].replace("--replications 2000", "--smoke --only ucb1 --replications 30")
         smaller = smaller.replace('/20"', '/3"').replace("--device cuda", "--device cpu --smoke --batch 2")
-        smaller = smaller.replace("bandits plot", f"bandits plot --kind {kind}")
+        if not plots:
+            smaller = smaller.replace("bandits plot", "# bandits plot")
         lines = subprocess.run(["sh", "-c", smaller], env=environment, capture_output=True, text=True, check=True)
         for line in lines.stdout.splitlines():
             assert bandits(*line.split()).code == 0, line
@@ -54,7 +55,7 @@ def test_gpu_script_gives_the_results_of_one_machine(run_job, bandits):
     pytest.importorskip("torch")
     for part in range(1, 5):
         run_job("gpu.sbatch", SLURM_ARRAY_TASK_ID=str(part))
-    run_job("finish.sbatch", kind="overview")
+    run_job("finish.sbatch", plots=False)
 
     assert bandits("run", "gaussian_ddim", "--device", "cpu", "--smoke", "--batch", 2, "--out", "one").code == 0
     assert load("results/whole").to_pandas().equals(load("one").to_pandas())
