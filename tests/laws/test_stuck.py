@@ -25,7 +25,6 @@ CASES = [
 def test_few_replications_are_stuck(name, setting, table):
     share = measure_stuck_share(name, setting, table, 100 if name in SLOW_AGENTS else 1000)
 
-    print("SHARE", name, setting, table, share)
     assert share <= (MOST_STUCK_WITH_CONTEXTS if setting == "context" else MOST_STUCK)
 
 
