@@ -283,8 +283,9 @@ class Experiment:
         """
         from ..numerics.compiled import forget_outdated_code
         from ..numerics.streams import Streams
+        from .cells.history_size import estimate_history_size
         from .cells.refusals import explain_refusal
-        from .checking.footprint import check_memory, estimate_history_size
+        from .checking.footprint import check_memory
         from .checking.repeated_warnings import warn_of_remarks
 
         self._check_size()
@@ -321,7 +322,7 @@ class Experiment:
                         inspected_ids.add(id(agent_spec))
                         for remark in [*ignored, *_collect_remarks(env, player)]:
                             agents_by_remark.setdefault(remark, []).append(agent_spec.label)
-                        history_size = estimate_history_size(agent_spec, env.problem, self.horizon)
+                        history_size = 2 * estimate_history_size(agent_spec, env.problem, self.horizon)  # two lanes
                         check_memory(cell.label, env, player, min(workers, max_tasks), history_size)
                 except (UnsupportedProblem, *tolerated_errors) as error:
                     left_out.append(LeftOut(env_spec.label, agent_spec.label, explain_refusal(cell, env, error)))

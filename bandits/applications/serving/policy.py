@@ -28,7 +28,7 @@ from ...numerics.arrays import FloatArray
 from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Environment, Problem
-from ...simulation.checking.footprint import SupportsHistory
+from ...simulation.cells.history_size import SupportsHistory
 from ...simulation.declaring.conversion import as_spec
 from ...simulation.plain.notes import warn_of_bindings
 from ...simulation.playing.loop import MIN_LANES
