@@ -9,7 +9,7 @@ from bandits.cli.catalogue import RECOMMENDED_AGENTS
 from laws.skewed import TABLES, measure_stuck_share
 
 MOST_STUCK = 0.02
-MOST_STUCK_WITH_CONTEXTS = 0.1  # these agents break the law: see the limits in docs/contextual.md
+MOST_STUCK_IF_SLOW = 0.1  # in few replications; hashed_ucb breaks the law: see the limits in docs/contextual.md
 SLOW_AGENTS = ("hashed_ucb", "stacked_ucb")
 SETTINGS = {"horizon_index": ("alone", "graph"), "sharing_ucb": ("team",)}  # all others get a context
 CASES = [
@@ -25,7 +25,7 @@ CASES = [
 def test_few_replications_are_stuck(name, setting, table):
     share = measure_stuck_share(name, setting, table, 100 if name in SLOW_AGENTS else 1000)
 
-    assert share <= (MOST_STUCK_WITH_CONTEXTS if setting == "context" else MOST_STUCK)
+    assert share <= (MOST_STUCK_IF_SLOW if name in SLOW_AGENTS else MOST_STUCK)
 
 
 def test_law_finds_that_horizon_index_of_0_9_0_gave_up_a_risky_arm():
