@@ -77,7 +77,7 @@ class Beliefs(NamedTuple):
 
     Attributes:
         mean, precision: m and w.
-        count: n, the precision without the dispersion.
+        samples: n, the precision without the dispersion.
         expected: ``w + u``, in units of the stated precisions.
         entropy: For bounded rewards, the part of ``kl(m, b)`` that does not depend on b.
         full_value: The arm's value at a bar up to m.
@@ -87,7 +87,7 @@ class Beliefs(NamedTuple):
 
     mean: FloatArray
     precision: FloatArray
-    count: FloatArray
+    samples: FloatArray
     expected: FloatArray
     entropy: FloatArray
     full_value: FloatArray
@@ -124,9 +124,9 @@ def _compute_evidence(rule: Rule, beliefs: Beliefs, j: int, bar: Bar) -> float:
     """Return the evidence against arm j's having the mean ``bar``."""
     mean = beliefs.mean[j]
     evidence = beliefs.precision[j] * _compute_divergence(rule, mean, beliefs.entropy[j], bar)
-    if rule.span and rule.caps_evidence and beliefs.count[j] < beliefs.precision[j]:  # clicks never exceed the cap
+    if rule.span and rule.caps_evidence and beliefs.samples[j] < beliefs.precision[j]:  # clicks never exceed the cap
         most = safe_log(1.0 - mean) - bar.log_rest if bar.level > mean else safe_log(mean) - bar.log_level
-        evidence = min(evidence, beliefs.count[j] * most)
+        evidence = min(evidence, beliefs.samples[j] * most)
     return float(evidence)
 
 
@@ -190,7 +190,7 @@ def _load_belief(rule: Rule, state: State, beliefs: Beliefs, j: int, rounds: flo
 
     beliefs.mean[j] = mean
     beliefs.precision[j] = precision
-    beliefs.count[j] = precision * noise
+    beliefs.samples[j] = precision * noise
     beliefs.expected[j] = expected
     beliefs.full_value[j] = rounds * math.sqrt(variance * precision) * noise / expected
     beliefs.doubt[j] = 1.0
