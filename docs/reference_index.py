@@ -24,7 +24,6 @@ SECTIONS = {  # the contents of each page; a page that is missing here is listed
         "sparse-contexts": "hashed features and changing pools of arms",
         "oracles": "regression models inside contextual agents",
         "combinations": "the settings that work together",
-        "assumptions": "notes on baselines whose regret depends on units or on the numbering of arms",
     },
     "Custom agents and environments": {
         "plain-arguments": "the names that a plain class can ask for, and its optional methods",

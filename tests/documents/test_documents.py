@@ -51,6 +51,8 @@ SMALLER = {  # what these pages do in minutes, in seconds
     snippets.ROOT / "docs/diffusion.md": {
         "results/ddpm --report": "results/ddpm --only box --replications 2 --set '*.steps=2'",
         "--out results/mine": "--out results/mine --replications 2 --set '*.steps=2' --workers 1",
+        "--tune 2 --out results/sampling": "--tune 2 --out results/sampling --smoke --workers 1 --set '*.fine=9' "
+        "--agents 'sample_mixture(evaluations=5)'",
         # whose networks nobody has to train
         "bandits run psld": "bandits run inverse_problems --smoke --only restore_mixture --replications 2 "
         "--set '*.steps=2' --set '*.chains=2' --set '*.operator=box'",
