@@ -8,8 +8,9 @@ import pytest
 import torch
 from tiny_pipelines import save_pipeline, tiny, tiny_3, tiny_pixels, tiny_xl
 
-from bandits import load, trial
+from bandits import NeuralExperiment, load, run, trial
 from bandits.analysis.plots.trials.quality import draw_quality
+from bandits.analysis.results.trials.variants import name_variants
 from bandits.cli.agent_names import choose_trials
 from bandits.errors import BadParameter
 from bandits.experiments.diffusion import sampling_study, sampling_trials
@@ -17,6 +18,7 @@ from bandits.neural.batch import Batch
 from bandits.neural.methods.diffusion.models.network import REFERENCES, run_scheduler
 from bandits.neural.methods.diffusion.samplers import register_sampler
 from bandits.registry import lookup
+from bandits.scheduler import Settings
 
 PLUGIN = """
 from itertools import pairwise
@@ -230,6 +232,19 @@ def test_flow_is_refused_with_the_reason(bandits, tmp_path):
 
 
 @pytest.mark.slow
+def test_method_with_other_options_at_each_budget_is_one_row_of_the_table(tmp_path):
+    trials = [
+        trial("sample_mixture", method="heun", evaluations=budget, options={"spacing": spacing}, samples=8, fine=5)
+        for budget, spacing in ((5, "trailing"), (9, "karras"))
+    ]
+
+    log = run(
+        NeuralExperiment(name="tuned", trials=trials, replications=2), tmp_path / "run", settings=Settings("serial")
+    )
+
+    assert set(name_variants(log.variants()).values()) == {"heun"}
+
+
 def test_tuning_chooses_a_spacing_for_each_method(bandits):
     selection = ["--agents", "heun(evaluations=5),converged(evaluations=5)", "--set", "*.fine=9"]
 

@@ -252,6 +252,8 @@ def name_variants(variants: Sequence[Variant]) -> dict[str, str]:
     by_method = group_by(variants, lambda variant: str(variant.first.own.get("method") or variant.first.trial_name))
     for method, group in by_method.items():
         varying = _find_differing([variant.first for variant in group]) - {"method"}
+        if len({variant.task for variant in group}) == len(group):  # a tuning has chosen the options for each task
+            varying -= {"options"}
         for variant in group:
             settings = format_parameters({name: value for name, value in variant.first.own.items() if name in varying})
             titled = variant.relabelled or variant.first.titled

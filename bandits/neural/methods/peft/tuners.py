@@ -64,7 +64,7 @@ class Tuner:
         """Make one step. ``loss()`` evaluates this step's batch, with the same dropout at every call."""
         for weight in self.weights:
             weight.grad = None
-        loss().backward()  # type: ignore[no-untyped-call]
+        loss().backward()
         self.optimiser.step()
 
 
