@@ -109,7 +109,7 @@ class NeuralExperiment:
     pretrained: NeuralExperiment | None = None
     on_pixels: NeuralExperiment | None = None
     release: str | None = None
-    _swept_marks: Mapping[str, Sequence[Spec]] = field(default_factory=dict, repr=False, compare=False)
+    _swept_marks: Mapping[str, Sequence[Spec]] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         """Validate and normalise the fields. The declaration is frozen from then on."""
@@ -138,9 +138,11 @@ class NeuralExperiment:
         """Return a copy with some fields replaced."""
         if "release" in changes and changes["release"] is None:
             changes = self._pin_trials(None) | changes
-        if not changes.keys().isdisjoint(_MARKED_TRIAL_FIELDS):
-            changes.setdefault("_swept_marks", {})
-        return dataclasses.replace(self, **changes)
+        kept_marks = self._swept_marks if changes.keys().isdisjoint(_MARKED_TRIAL_FIELDS) else {}
+        marks = changes.pop("_swept_marks", kept_marks)
+        copy = dataclasses.replace(self, **changes)
+        object.__setattr__(copy, "_swept_marks", marks)
+        return copy
 
     def smoked(self) -> NeuralExperiment:
         """Return the small version that ``--smoke`` runs, by default with at most 2 replications."""

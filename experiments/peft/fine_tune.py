@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = ["EXPERIMENT", "FineTune"]
 
+_MAX_RATE = 1e6
 _checked: set[tuple[Any, ...]] = set()  # methods that have made a step on a task, in this process
 
 
@@ -100,15 +101,18 @@ class FineTune(MethodTrial):
     ) -> None:
         given = locals()
         self._source = Source(**{field.name: given[field.name] for field in fields(Source)})
+        for field in fields(Source):
+            if field.type == "str":
+                checks.text(field.name, given[field.name])
         for name, least in {"layers": 0, "length": 4, "size": 0, "steps": 1, "batch_size": 1, "held_out": 1}.items():
             checks.count(name, given[name], least)
         checks.whole("tries", tries, 1, 30)
-        checks.positive("lr", lr, most=checks.FLOAT32_MAX, optional=True)
-        checks.positive("head_lr", head_lr, most=checks.FLOAT32_MAX)
+        checks.positive("lr", lr, most=_MAX_RATE, optional=True)
+        checks.positive("head_lr", head_lr, most=_MAX_RATE)
         if text and images:
             raise BadParameter("give either --text or --images, not both")
         if (text or images or layers) and not model:
-            raise BadParameter("your own data, and layers, need a pre-trained model: add --model FOLDER")
+            raise BadParameter("--text, --images and layers need a pre-trained model: add --model FOLDER")
 
         self._method: TunerMethod = self.require_method(method)
         self._options = self._method.check_options(options)
@@ -135,10 +139,8 @@ class FineTune(MethodTrial):
         for name in ("text", "images"):
             if given.get(name) and isinstance(given[name], str) and not given.get(f"{name}_digest"):
                 resolved |= {name: str(Path(given[name]).absolute()), f"{name}_digest": hash_files(name, given[name])}
-        if given.get("method") in ("probe", "frozen") and cls.require_method(given["method"]).function in (
-            Probe,
-            Frozen,
-        ):
+        method = given.get("method")
+        if method in ("probe", "frozen") and cls.require_method(method).function in (Probe, Frozen):
             resolved.pop("lr", None)
         return resolved
 

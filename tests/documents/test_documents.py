@@ -45,6 +45,7 @@ SMALLER = {  # what these pages do in minutes, in seconds
     snippets.ROOT / "docs/language-models.md": {
         "+decayed": "+decayed --agents lora_ml --replications 1 --workers 1 --set '*.retraining=2' --set '*.steps=1' "
         "--set '*.new=2'",
+        "--out results/demonstration": "--agents probe --replications 2 --workers 1 --set '*.tries=2'",
         "+svfit": "+svfit --agents lora --replications 2 --workers 1 --set '*.steps=3' --set '*.tries=2'",
         "+capped": "+capped --agents gd --replications 1 --workers 1 --set '*.training=2' --set '*.steps=1'",
     },

@@ -185,6 +185,8 @@ VALID_PROBES = {
 }
 # Any string is valid here: check() finds out later whether the model or file exists.
 VALID_PROBES |= {name: ["a"] for name in ("model", "weights", "images_digest", "prompt", "text", "text_digest")}
+# fine_tune hashes its text when it is declared, and a run chooses its rate.
+OWN_VALID_PROBES = {("fine_tune", "text"): [], ("fine_tune", "lr"): [None, 2.5], ("fine_tune", "head_lr"): [2.5]}
 MAY_EXCEED_ONE = (
     "sigma_y",
     "rho",
@@ -205,8 +207,10 @@ REQUIRED_ARGUMENTS = {
 }
 
 
-def list_valid_probes(parameter):
-    """Return the probe values that are valid for a parameter of this name."""
+def list_valid_probes(name, parameter):
+    """Return the probe values that are valid for a parameter of a trial."""
+    if (name, parameter) in OWN_VALID_PROBES:
+        return OWN_VALID_PROBES[name, parameter]
     return VALID_PROBES.get(parameter, [2.5] if parameter in MAY_EXCEED_ONE else [])
 
 
@@ -219,7 +223,7 @@ def test_trial_rejects_invalid_parameter_in_one_line(name):
     }
 
     for parameter, value, way in product(TRIAL_PARAMETERS[name], PROBE_VALUES, constructors):
-        if not any(value is valid or value == valid for valid in list_valid_probes(parameter)):
+        if not any(value is valid or value == valid for valid in list_valid_probes(name, parameter)):
             with pytest.raises(ValueError, match=parameter.removesuffix("s")) as refused:
                 constructors[way](**{**REQUIRED_ARGUMENTS.get(name, {}), parameter: value})
                 pytest.fail(f"{parameter}={value!r:.60} is taken where the trial is {way}")
@@ -229,7 +233,7 @@ def test_trial_rejects_invalid_parameter_in_one_line(name):
 @pytest.mark.parametrize("name", TRIAL_PARAMETERS)
 def test_trial_accepts_valid_parameter(name):
     for parameter in TRIAL_PARAMETERS[name]:
-        for value in list_valid_probes(parameter):
+        for value in list_valid_probes(name, parameter):
             trial(name, **{**REQUIRED_ARGUMENTS.get(name, {}), parameter: value}).build()
 
 

@@ -353,7 +353,7 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
         record = runs[folder.place]
         try:
             run_cells = read_facts(folder.cells(), record.timing, folder.place, record.stream_version)
-            cells += mark_joint_sweeps(run_cells, record.declaration.get("tied", ()))
+            cells += mark_joint_sweeps(run_cells, record.joint_sweeps)
         except (KeyError, TypeError, ValueError) as error:
             raise RunFolderError(f"cannot read {folder.place}/cells.parquet: {in_one_line(error)}") from error
     cells = attach_goals(cells, {run: record.goal for run, record in runs.items()})

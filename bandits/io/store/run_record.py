@@ -104,6 +104,7 @@ class RunRecord:
     environments = _Declared[Sequence[dict[str, Any]]]("environments", ())
     agents = _Declared[Sequence[dict[str, Any]]]("agents", ())
     extras = _Declared[Sequence[str]]("extras", ())
+    joint_sweeps = _Declared[Sequence[Any]]("tied", ())
     shuffles_arms = _Declared[bool]("shuffle_arms", False)
     goal = _Declared[str | Mapping[str, str] | None]("goal", None)
 

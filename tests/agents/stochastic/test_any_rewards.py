@@ -139,7 +139,7 @@ def test_assumed_reward_scale_gives_a_warning():
 
 
 def test_simulation_warns_of_the_scale_once_and_not_in_every_batch():
-    with pytest.warns(UserWarning, match="UCB1 assumes .* got Poisson rewards") as seen:
+    with pytest.warns(UserWarning, match="ucb1 on arms.*poisson.* assumes that rewards have the scale 1") as seen:
         simulate(environment("arms", family="poisson", means=[2, 1]), agent("ucb1"), horizon=5, replications=3000)
 
     assert len(seen) == 1
