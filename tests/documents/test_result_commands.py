@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 
 import pytest
@@ -22,17 +23,16 @@ def stop_before_playing(experiment, *arguments):
 
 
 def list_runs_of_built_in_experiments(page):
-    """Return the arguments of the page's ``bandits run`` commands that need no download."""
+    """Return the arguments of the page's ``bandits run`` commands that need no download and no data of the reader."""
     names = {entry.name for entry in entries("experiment")}
     lines = list_commands(page.read_text(encoding="utf-8"))
-    commands = [shlex.split(line) for line in lines if "--model" not in line and ".model=" not in line]
+    commands = [shlex.split(line) for line in lines if not re.search(r"--model|\.model=|FOLDER", line)]
     return [words[1:] for words in commands if words[:2] == ["bandits", "run"] and words[2] in names]
 
 
 @pytest.mark.slow
 def test_every_run_of_a_results_page_declares_an_experiment(bandits, monkeypatch):
-    monkeypatch.setattr("bandits.runs.update.update", stop_before_playing)
-    monkeypatch.setattr("bandits.runs.held_out.tune_and_run", stop_before_playing)
+    monkeypatch.setattr("bandits.runs.study.run_study", stop_before_playing)
     pages = [*ROOT.glob("docs/results/*.md"), ROOT / "docs/episodic-rl.md", ROOT / "docs/learning-theory.md"]
     runs = [run for page in pages for run in list_runs_of_built_in_experiments(page)]
     assert len(runs) > 40
