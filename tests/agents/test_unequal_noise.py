@@ -24,8 +24,8 @@ def make_team(sd):
     return environment("multi_agent", of=arms, n_learners=4, peers=2)
 
 
-def play_last_two_versions(instance, name, horizon=600):
-    former = agent(name, version=lookup("agent", name).version - 1)
+def play_former_and_current(instance, name, horizon=600, former_version=None):
+    former = agent(name, version=former_version or lookup("agent", name).version - 1)
     sizes = {"horizon": horizon, "replications": 8, "checkpoints": 1}
     return [simulate(instance, player, **sizes).to_pandas()["regret"] for player in (former, agent(name))]
 
@@ -34,7 +34,7 @@ def play_last_two_versions(instance, name, horizon=600):
 @pytest.mark.parametrize("name", TEAM_AGENTS)
 def test_one_noisy_arm_does_not_widen_the_bounds_of_the_others(name):
     horizon = 30_000 if name.startswith(("chawla", "gosine")) else 1500  # at first, these recommend the noisy arm
-    former, current = play_last_two_versions(make_team(SD), name, horizon)
+    former, current = play_former_and_current(make_team(SD), name, horizon)
 
     assert current.mean() < 0.8 * former.mean()
 
@@ -42,7 +42,7 @@ def test_one_noisy_arm_does_not_widen_the_bounds_of_the_others(name):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", TEAM_AGENTS)
 def test_equal_noise_keeps_the_bits_of_the_former_version(name):
-    former, current = play_last_two_versions(make_team(0.7), name, horizon=100)
+    former, current = play_former_and_current(make_team(0.7), name, horizon=100)
 
     assert current.tolist() == former.tolist()
 
@@ -84,8 +84,9 @@ def test_dispersion_is_the_variance_over_that_of_clicks():
 @pytest.mark.slow
 def test_horizon_index_gains_on_steady_scores_and_keeps_its_bits_on_clicks():
     scores = environment("arms", family="clipped_gaussian", means=[3.6, 4.0, 3.2, 3.8], sd=0.15, interval=[1, 5])
-    former, current = play_last_two_versions(scores, "horizon_index", horizon=3000)
+    former, current = play_former_and_current(scores, "horizon_index", horizon=3000, former_version=1)
     assert current.mean() < 0.25 * former.mean()
 
-    former, current = play_last_two_versions(environment("bernoulli", means=[0.3, 0.45, 0.1]), "horizon_index")
+    clicks = environment("bernoulli", means=[0.3, 0.45, 0.1])
+    former, current = play_former_and_current(clicks, "horizon_index", former_version=1)
     assert current.tolist() == former.tolist()
