@@ -119,6 +119,11 @@ class MultiAgent(Team):
         return parameters["own_share"] == 0 or differs_from_first_version(parameters)
 
     @staticmethod
+    def _differs_from_previous_version(parameters: Mapping[str, Any]) -> bool:
+        """Return whether the learners have a common objective. All other cells keep the keys of version 2."""
+        return bool(parameters["own_share"] == 0)
+
+    @staticmethod
     def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Replace a graph by its gossip matrix, and the arrays in ``per_bandit`` by lists."""
         if isinstance(parameters.get("learner_names"), Mapping):

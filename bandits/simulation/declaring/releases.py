@@ -115,20 +115,26 @@ def versions_differ(entry: Entry, parameters: Mapping[str, Any]) -> bool:
     return differs is None or bool(differs(parameters))
 
 
+def find_key_version(entry: Entry, parameters: Mapping[str, Any]) -> int:
+    """Return the version in a key: the one before, if a built-in class's latest change spares these parameters."""
+    is_changed = vars(entry.target).get("_differs_from_previous_version") if entry.built_in else None
+    return entry.version if is_changed is None or is_changed(parameters) else entry.version - 1
+
+
 def find_nested_version(entry: Entry, parameters: Mapping[str, Any]) -> int:
     """Return the version that a key has for a class inside another, such as a layer inside `multi_agent`.
 
     A new version without an effect on these parameters changes no key. But keys up to 0.7.0 had every nested version.
     """
     if versions_differ(entry, parameters):
-        return entry.version
+        return find_key_version(entry, parameters)
     last_in_keys = find_version(lookup(entry.kind, entry.name), Behaviour.keys_omit_idle_versions.last_without)
     return min(entry.version, last_in_keys)
 
 
 def list_versions(entry: Entry, parameters: Mapping[str, Any]) -> dict[str, int]:
     """Return the version of a class, and that of its built-in parent, by name."""
-    versions = {entry.name: entry.version}
+    versions = {entry.name: find_key_version(entry, parameters)}
     if ancestry := find_parent(entry):
         parent, inherited_version = ancestry
         versions[parent.name] = inherited_version

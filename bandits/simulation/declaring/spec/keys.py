@@ -20,7 +20,8 @@ from .resolution import find_inner_specs, list_declared, list_declared_forms, re
 def compute_identity(spec: SpecFields) -> list[Any]:
     """Return the list that the key of a cell hashes for this agent, environment or trial."""
     identity: list[Any] = [spec.name, drop_naming_parameters(spec, list_declared(spec))]
-    versions = [select_entry(spec).version, *_list_nested_versions(spec)]
+    own_version = releases.find_key_version(select_entry(spec), resolve_parameters(spec).data)
+    versions = [own_version, *_list_nested_versions(spec)]
     if not _version_matters(spec) or spec.version == versions[0] == 0:
         versions[0] = 1  # the version has no effect here, or a stored run has version 0 under this key
     if set(versions) != {1}:
