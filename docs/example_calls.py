@@ -86,9 +86,9 @@ BY_ENVIRONMENT = {
 BY_AGENT: dict[str, Study] = split_names(
     {
         "exp3_g exp3_set": Study("bernoulli_side_observations", "exp3_set exp3"),
-        "mc_top_m sic_mmab": BY_ENVIRONMENT["channels"],
+        "mc_top_m musical_chairs sic_mmab": BY_ENVIRONMENT["channels"],
         "dis_linucb": BY_ENVIRONMENT["multi_agent"],
-        "club": Study("multi_agent", "club linucb", 1000, 10, {"n_bandits": 2, "arrival": "random"}),
+        "club sclub": Study("multi_agent", "club linucb", 1000, 10, {"n_bandits": 2, "arrival": "random"}),
         "consensus_thompson consensus_ucb dducb gosine gosine_async": replace(
             BY_FOLDER["multi_agent"], parameters={"n_bandits": 1}
         ),
@@ -98,6 +98,7 @@ BY_AGENT: dict[str, Study] = split_names(
             "changing_linear", "d_logistic_thompson logistic_thompson", parameters={"link": "logistic"}
         ),
         "logistic_thompson": replace(BY_FOLDER["contextual"], parameters={"link": "logistic"}),
+        "ecolog glm_ucb gloc ucb_glm": Study("linear", "logistic_thompson uniform", 300, 10, {"link": "logistic"}),
         "g_optimal net_elimination": Study("misspecified_linear", "g_optimal uniform"),
         "hashed_ucb linucb_disjoint stacked_ucb neural_linear neural_thompson neural_ucb": Study(
             "classification", "linucb_auto uniform", 200, 4
