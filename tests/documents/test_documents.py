@@ -58,7 +58,8 @@ SMALLER = {  # what these pages do in minutes, in seconds
         "bandits run psld": "bandits run inverse_problems --smoke --only restore_mixture --replications 2 "
         "--set '*.steps=2' --set '*.chains=2' --set '*.operator=box'",
         "bandits run find": "bandits run find --replications 2 --backend serial --set '*.training=0.001' "
-        "--set '*.steps=1' --set '*.samples=2' --set '*.calls=4' --set '*.learning_rate=0.1' --set '*.group_size=2'",
+        "--set '*.steps=1' --set '*.samples=2' --sweep '*.calls=[4,6]' --set '*.learning_rate=0.1' "
+        "--set '*.group_size=2'",
     },
 }
 
