@@ -1,4 +1,4 @@
-"""The engine beside hand-written NumPy, Numba and JAX loops: the table of docs/performance.md, in about three minutes.
+"""The engine beside hand-written NumPy, Numba and JAX loops: the table of docs/performance.md, in about 15 minutes.
 
     python -m venv ../jax-venv
     ../jax-venv/bin/pip install jax==0.10.2
@@ -19,6 +19,7 @@ from pathlib import Path
 
 from problems import SIZES, Measurement
 
+PASSES = 3  # a shared machine changes its speed from one minute to the next, so the libraries take turns
 MAX_STANDARD_ERRORS = 4.0  # wide enough for 54 comparisons, a third of them with ten replications
 ROWS = (  # title, the engine's agent, the loops' algorithm
     ("UCB1: `ucb1`", "ucb1", "ucb1"),
@@ -42,6 +43,17 @@ def measure_library(library: str, python: str) -> Results:
     results = {name: [Measurement(*values) for values in sizes] for name, sizes in json.loads(printed).items()}
     results.setdefault("formula", results["ucb1"])  # only Numba has a loop of its own
     return results
+
+
+def select_fastest(passes: list[Results]) -> Results:
+    """Return the fastest measurement of each name and size."""
+    return {
+        name: [
+            min(each, key=lambda measured: measured.nanoseconds)
+            for each in zip(*(results[name] for results in passes), strict=True)
+        ]
+        for name in passes[0]
+    }
 
 
 def print_table(engine: Results, loops: dict[str, Results]) -> None:
@@ -71,12 +83,15 @@ def main() -> None:
     """Measure all libraries on one core, print the table, and compare the regrets."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--jax", metavar="PYTHON", help="the Python of a virtual environment with JAX")
-    pythons = {"NumPy": sys.executable, "Numba": sys.executable, "JAX": parser.parse_args().jax}
+    pythons = dict.fromkeys(("bandits", "NumPy", "Numba"), sys.executable)
+    if jax_python := parser.parse_args().jax:
+        pythons["JAX"] = jax_python
     if hasattr(os, "sched_setaffinity"):  # JAX starts a thread for each core that it may use
         os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
 
-    engine = measure_library("bandits", sys.executable)
-    loops = {library: measure_library(library, python) for library, python in pythons.items() if python}
+    passes = [{library: measure_library(library, python) for library, python in pythons.items()} for _ in range(PASSES)]
+    loops = {library: select_fastest([results[library] for results in passes]) for library in pythons}
+    engine = loops.pop("bandits")
     print_table(engine, loops)
 
     if disagreements := list_disagreements(engine, loops):
