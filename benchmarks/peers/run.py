@@ -188,7 +188,7 @@ def draw(packages: dict[str, Facts]) -> None:
                 colour = "#D55E00" if facts["package"] == "bandits" else "#0072B2"
                 panel.plot(rate, row, "o", color=colour)
                 panel.annotate(short(rate), (rate, row), (6, -3), textcoords="offset points", fontsize=8)
-        panel.set(title=algorithm, xscale="log", xlim=(300, 1e9), yticks=range(len(working)), yticklabels=names)
+        panel.set(title=algorithm, xscale="log", xlim=(100, 1e9), yticks=range(len(working)), yticklabels=names)
         panel.set_xlabel("rounds per CPU second")
         panel.grid(axis="x", alpha=0.3)
         panel.spines[["top", "right"]].set_visible(False)
