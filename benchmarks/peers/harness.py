@@ -93,8 +93,7 @@ def measure(
         facts["note"] = (notes or {}).get(name, "")
         print(json.dumps(facts | _measured(play, HORIZONS[name])), flush=True)
     if workers and not sys.argv[1:]:
-        record = {"package": package, "workers": _with_workers(plays[workers])}
-        print(f"\n{json.dumps(record)}", flush=True)  # a worker that was ended may have left half a line
+        print(json.dumps({"package": package, "workers": _with_workers(plays[workers])}), flush=True)
 
 
 def _measured(play: Play, horizon: int) -> dict[str, Any]:

@@ -59,11 +59,11 @@ def look_at(name: str, script: Path) -> Facts:
         with tempfile.TemporaryDirectory() as empty:
             first = seconds_of([python, script, "first"], NUMBA_CACHE_DIR=empty)
             again = seconds_of([python, script, "first"], NUMBA_CACHE_DIR=empty)
-        lines = run([python, script]).splitlines()
+        printed = run([python, script])
     except subprocess.CalledProcessError as error:
         reason = (error.stderr or "").strip().splitlines()[-1:]
         return {"failed": " ".join(reason)[:200]}
-    records = [json.loads(line) for line in lines if line.startswith('{"package"')]
+    records = [json.loads(text) for text in re.findall(r'\{"package".*', printed)]  # also after a worker's half line
     measured = {facts["algorithm"]: facts for facts in records if "algorithm" in facts}
     return {
         "package": records[0]["package"],
