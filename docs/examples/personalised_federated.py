@@ -10,6 +10,7 @@ choice. Messages are counted, but not added to regret. The server keeps the acti
 """
 
 import math
+import warnings
 
 import numpy as np
 
@@ -81,6 +82,7 @@ class Client:
 
 
 def main():
+    warnings.filterwarnings("ignore", "thompson_gaussian .* seeks its own best arm")  # as this control should
     clients = environment("multi_agent", of="gaussian", per_bandit={"means": MEANS}, n_learners=4, network="server")
     alone = agent("thompson_gaussian")
     agents = [agent(Client).named("PF-UCB"), alone, agent("centralised", learner=alone, pooled=True).named("pooled")]

@@ -365,7 +365,8 @@ def test_code_on_the_page_reproduces_the_run(bandits, tmp_path, monkeypatch):
     declaration = unescape(page.split("<pre class=wrapped>")[1].split("</pre>")[0])
     (tmp_path / "declaration.json").write_text(declaration)
     code = unescape(page.split("<pre>import json")[1].split("</pre>")[0])
-    exec("import json" + code, {"__name__": "__main__"})
+    with pytest.warns(UserWarning, match="left out on gaussian"):
+        exec("import json" + code, {"__name__": "__main__"})
     assert load("again").summary()["regret"].equals(load("r").summary()["regret"])
 
 
