@@ -42,12 +42,14 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
     return experiment.replace(agents=[*(spec for spec in experiment.agents if spec in selected_specs), *new_agents])
 
 
-def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralExperiment:
+def choose_trials(experiment: NeuralExperiment, lists: Sequence[str], full: Sequence[Spec] = ()) -> NeuralExperiment:
     """Return the experiment with the listed trials; with all if there is no list.
 
-    A method that the experiment lacks, or that a list with + names, is added to the selected tasks.
+    A method that the experiment lacks, or that a list with + names, is added to the selected tasks. A built-in
+    method of the ``full`` size needs the +, because the added trial would lack the study's parameters.
     """
     specs = experiment.trials
+    addable = set(list_playable_methods(specs)).difference(*map(_list_aliases, full))
     additions = _list_additions(specs, lists)
     new_calls = [_parse_call(name.removeprefix("+"), "--agents") for name in split_names(additions)]
     filters = [text for text in lists if text not in additions]
@@ -55,7 +57,7 @@ def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralE
     selected_specs = [] if filters else list(specs)
     for name, parameters in _parse_calls(specs, filters):
         is_declared = any(name in {spec.name, *_list_aliases(spec)} for spec in specs)
-        if not is_declared and (_is_user_method(name) or name in list_playable_methods(specs)):
+        if not is_declared and (_is_user_method(name) or name in addable):
             new_calls.append((name, parameters))
         else:
             selected_specs += _find_matching_specs(specs, name, parameters)

@@ -144,7 +144,7 @@ def _change_neural_experiment(
         settings,
         smoke=changes.smoke,
         full=changes.full,
-        pick=lambda variant: choose_trials(variant, changes.agents),
+        pick=lambda variant: choose_trials(variant, changes.agents, experiment.trials),
         change=apply_options,
     )
 
