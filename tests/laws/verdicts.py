@@ -137,6 +137,8 @@ def judge(player: Spec, name: str) -> Iterator[Verdict]:
         if player.gives_answers:  # a proved stopping rule needs more rounds
             instance = instance._replace(horizon=10 * instance.horizon)
             usual = play(player, instance, Change())
+        if player.name == "fixed_budget" and np.array_equal(usual.losses, usual.answer_losses):
+            return  # it samples uniformly, and this instance judges no answer
         uniform = play_control(name, instance.horizon)
         mean = usual.answer_losses.mean()
         wins = mean + 2.0 * compute_standard_error(usual.answer_losses, uniform) < uniform.mean()

@@ -64,6 +64,10 @@ def _knows_norm_or_range(agent: Spec, facts: InstanceFacts) -> bool:
     return _knows_norm(agent, facts) or facts.problem.reward_range is not None
 
 
+def _knows_norm_or_gamma(agent: Spec, facts: InstanceFacts) -> bool:
+    return _knows_norm(agent, facts) or _sets("gamma")(agent, facts)
+
+
 def _has_wide_prior(agent: Spec, facts: InstanceFacts) -> bool:
     return _has_flat_prior(agent, facts) or _knows_norm(agent, facts)
 
@@ -155,7 +159,7 @@ TABLE = (
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, _LINUCB, "linucb_auto", _follows_unit),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, "oful", "linucb_auto", _knows_norm),
-    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "squarecb", "linucb_auto", _sets("gamma", "oracle")),
+    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "squarecb", "linucb_auto", _knows_norm_or_gamma),
     Row(rules.CLOSE_UNIT_SCALE, "softmax", "imed", _sets("temperature")),
     Row(rules.CLOSE_UNIT_SCALE, "gradient_bandit", "imed", _sets("rate")),
     Row(rules.UNIT_SCALE, "epsilon_greedy_lp", "ucb_n", _sets("c")),
