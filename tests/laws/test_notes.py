@@ -44,6 +44,7 @@ def test_table_names_only_registered_agents():
         (NEW_FEATURES.with_parameters(link="logistic"), "gp_thompson", "ignores its features: use linucb_auto"),
         (RARE, "ask_neighbours", "each played once"),
         (CHANNELS, "ucb1", "collide: use mc_top_m"),
+        (CHANNELS, "structured_index", "collide: use mc_top_m"),  # only in some replications
         (NEW_FEATURES, "imed", "new features in every round"),
         (build_trap(Change()), "linucb_auto", "decides the next state: use psrl"),
         (build_federation(Change()), "sharing_ucb", "own_share=0 measures"),

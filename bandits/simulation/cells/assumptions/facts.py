@@ -18,6 +18,7 @@ from ..refusals import can_play
 
 _ROUNDS = 64
 _REPLICATIONS = 4
+_USUAL_AGREEMENT = 0.9  # share of rounds; copies that break only their first ties at random may still fall into step
 _FIRST_REPLICATION = 10**6  # so that a user who traces replication 0 does not see it twice
 
 
@@ -112,17 +113,17 @@ class InstanceFacts:
         return bool((steps >= 0.0).all() or (steps <= 0.0).all())
 
     def do_copies_agree(self, agent: Spec) -> bool:
-        """Return whether all learners choose the same arm in every round, long after they have tried each arm."""
-        streams = Streams(0, _REPLICATIONS, _FIRST_REPLICATION)
+        """Return whether, in a quarter of the replications, all learners choose the same arm in nearly every round."""
+        streams = Streams(0, 8 * _REPLICATIONS, _FIRST_REPLICATION)
         with suppress(Exception), warnings.catch_warnings(action="ignore"):  # the run reports both
             environment = self.cell.build_environment(streams)
             player = replace(self.cell, agent=agent).build_agent(environment, streams)
+            agreements = []
             for t in range(1, min(_ROUNDS + self.problem.n_arms, self.cell.horizon) + 1):
                 action = player.act(t, environment.observe(t))
-                if (action != action[0]).any():
-                    return False
+                agreements.append((action == action[0]).all(axis=0))
                 player.update(t, action, environment.step(t, action))
-            return True
+            return bool(np.quantile(np.mean(agreements, axis=0), 0.75) > _USUAL_AGREEMENT)
         return False
 
 
