@@ -82,7 +82,7 @@ class Client:
 
 
 def main():
-    warnings.filterwarnings("ignore", "thompson_gaussian .* seeks its own best arm")  # as this control should
+    warnings.filterwarnings("ignore", "thompson_gaussian .* seeks its own best arm")  # intended in a control
     clients = environment("multi_agent", of="gaussian", per_bandit={"means": MEANS}, n_learners=4, network="server")
     alone = agent("thompson_gaussian")
     agents = [agent(Client).named("PF-UCB"), alone, agent("centralised", learner=alone, pooled=True).named("pooled")]
