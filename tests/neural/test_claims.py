@@ -195,6 +195,17 @@ def test_summary_counts_wins_losses_and_inconclusive_tasks():
     assert summarise_outcomes([]) == ""
 
 
+def test_summary_names_the_methods_that_differ_between_tasks():
+    pairs = [("ddrm", "dps"), ("mcg", "dps"), ("ddrm", "tikhonov"), ("ddrm", "zero_fill")]
+    outcomes = [
+        Outcome(task, "psnr", *pair, Gain(2, 1, 3, 0.01, True), pair) for task, pair in zip("rstu", pairs, strict=True)
+    ]
+
+    assert summarise_outcomes(outcomes).startswith(
+        "ddrm (on some tasks mcg) is better than dps (on some tasks tikhonov or zero_fill) on 4 of 4 tasks"
+    )
+
+
 def test_claim_changes_no_cell_key_and_round_trips_through_run_folder(folder):
     with_claim = make_experiment()
     without_claim = make_experiment(claim="", about=(), against=())

@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass
 
 from ....text.comparisons import claim_line, gain_text
 from ....text.labels import add_prefix, round_labels
-from ....text.wording import count, join_names
+from ....text.wording import count, join_first_names, join_names
 from ...statistics.comparison import Comparison, Gain, gains_over
 from ..grouping import group_by
 from .records import TrialRecords
@@ -231,9 +231,7 @@ def _describe_outcomes(outcomes: Sequence[Outcome]) -> str:
 
     better = sum(outcome.gain.separated and outcome.gain.mean > 0 for outcome in outcomes)
     worse = sum(outcome.gain.separated and outcome.gain.mean < 0 for outcome in outcomes)
-    subjects, others = ({outcome.methods[side] for outcome in outcomes} for side in (0, 1))
-    subject = subjects.pop() if len(subjects) == 1 else "the best method"
-    other = others.pop() if len(others) == 1 else "the one that it is compared with"
+    subject, other = (_name_methods([outcome.methods[side] for outcome in outcomes]) for side in (0, 1))
     tasks = count(len(outcomes), "task")
     undecided = len(outcomes) - better - worse
     if better + worse:
@@ -246,3 +244,9 @@ def _describe_outcomes(outcomes: Sequence[Outcome]) -> str:
         return sentence
     gains = ", ".join(f"{gain_text(asdict(outcome.gain))} ({outcome.task.rpartition('=')[2]})" for outcome in outcomes)
     return f"{sentence}; {outcomes[0].metric} gained: {gains}"
+
+
+def _name_methods(names: Sequence[str]) -> str:
+    """Name one side of the comparisons of all tasks. A run may lack the methods of its claim, so none stays unnamed."""
+    first, *others = dict.fromkeys(names)
+    return f"{first} (on some tasks {join_first_names(others, 'or')})" if others else first
