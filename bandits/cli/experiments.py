@@ -21,7 +21,7 @@ from ..simulation.specs import Spec
 from ..simulation.study_file import REPLICATIONS, read_spec, read_study
 from ..text.labels import split, split_names
 from .agent_names import choose_agents, choose_trials, read_agents
-from .options import Changes, TrialChanges
+from .options import Changes, TrialChanges, unwrap_single
 from .typed_numbers import parse_integer
 
 
@@ -136,7 +136,7 @@ def _change_neural_experiment(
 
     def apply_options(variant: NeuralExperiment) -> Any:
         for name, path in changes.typed("images", "text").items():
-            variant = variant.placed(**{name: path})
+            variant = variant.placed(**{name: unwrap_single(path)})
         return _apply_parameters(variant.replace(**changes.typed("replications", "seed", "keep", "release")), changes)
 
     experiment, note = choose_size(

@@ -28,6 +28,11 @@ def path(text: str) -> str:
     return os.path.expanduser(text)  # noqa: PTH111 - Path would break URIs, and raises where there is no such user
 
 
+def unwrap_single(paths: str | list[str]) -> Any:
+    """Return the value of an option that can be repeated: a list only if the option was repeated."""
+    return paths[0] if isinstance(paths, list) and len(paths) == 1 else paths
+
+
 def file(text: str) -> Path:
     """Parse the path of a local file, and expand ~."""
     if "://" in text:
@@ -127,8 +132,13 @@ class TrialChanges:
         ),
     ] = None
     text: Annotated[
-        str | None,
-        Option(metavar="PATH", parser=path, help="For language trials: a file or folder with text of your own."),
+        list[str] | None,
+        Option(
+            metavar="PATH",
+            parser=path,
+            help="For language trials: a file or folder with text of your own. For fine_tune, repeat the option to "
+            "give a file for each split.",
+        ),
     ] = None
     keep: Annotated[
         int | None,

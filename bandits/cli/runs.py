@@ -17,7 +17,20 @@ from ..shell import shell_quote
 from ..text.terminal import print_json, remark, say
 from ..text.wording import count, duration, file_size
 from .debugger import post_mortem
-from .options import AsJson, BatchSize, Changes, Device, Display, Execution, Pdb, Plugins, RunPath, path, tuning_data
+from .options import (
+    AsJson,
+    BatchSize,
+    Changes,
+    Device,
+    Display,
+    Execution,
+    Pdb,
+    Plugins,
+    RunPath,
+    path,
+    tuning_data,
+    unwrap_single,
+)
 
 if TYPE_CHECKING:
     from ..runs.update import Request
@@ -69,13 +82,13 @@ class MovedPaths:
         str | None, Option(metavar="PATH", parser=path, help="New path of its images, if they have moved.")
     ] = None
     text: Annotated[
-        str | None,
+        list[str] | None,
         Option(metavar="PATH", parser=path, help="New path of its text, if it has moved."),
     ] = None
 
     def paths(self) -> dict[str, str]:
         """Return the paths that the user gave, by option name."""
-        return {name: value for name, value in vars(self).items() if value is not None}
+        return {name: unwrap_single(value) for name, value in vars(self).items() if value is not None}
 
 
 def run(

@@ -31,6 +31,7 @@ from ..simulation.declaring.sweeps import check_targets, expand_specs, parse_swe
 from ..simulation.specs import Spec, are_equal_declarations, check_known_fields, compute_key
 from . import NOISE_VERSION
 from .errors import UnsuitableMethod
+from .methods.registration import MethodTrial
 from .trials.cells import Training, TrainingCell, TrialCell, read_trial_properties
 from .trials.interfaces import SupportsCheck, SupportsRun
 from .trials.tuning_settings import OPTIONS, set_paths, takes_path
@@ -224,7 +225,7 @@ class NeuralExperiment:
         if not self.takes(parameter):
             raise BadParameter(f"no trial of this experiment has the parameter '{parameter}'")
 
-    def placed(self, **places: str) -> NeuralExperiment:
+    def placed(self, **places: str | Sequence[str]) -> NeuralExperiment:
         """Return a copy whose trials find their data or model elsewhere, as in ``placed(images="FOLDER")``.
 
         Titles do not mention the location, which is the same for all trials. For a model, prefer `with_model`.
@@ -281,14 +282,14 @@ class NeuralExperiment:
             chosen = self.on_pixels
         return chosen.replace(release=self.release).on(resolve_model_path(model), pipeline.digest)
 
-    def moved(self, *, model: str | None = None, **data: str) -> NeuralExperiment:
+    def moved(self, *, model: str | None = None, **data: str | Sequence[str]) -> NeuralExperiment:
         """Return a copy with new paths of the same model, images or text, for ``resume`` and ``verify``.
 
         Raises:
             BadParameter: No trial uses a pipeline, or such data.
             WeightsNotFound: The folder contains another pipeline.
         """
-        placed = self.placed(**{name: str(Path(path).absolute()) for name, path in data.items()})
+        placed = self.placed(**{name: _make_absolute(path) for name, path in data.items()})
         if model is None:
             return placed
         from .pipelines.pretrained import examine, resolve_model_path
@@ -375,7 +376,8 @@ class NeuralExperiment:
         if supports(instance, SupportsCheck):
             instance.check()
         read_trial_properties(spec)
-        return TrialCell(spec, self.seed, self.replications, self.keep)
+        description = instance.describe_inputs() if isinstance(instance, MethodTrial) else ()
+        return TrialCell(spec, self.seed, self.replications, self.keep, description=description)
 
     def cells(self) -> list[TrialCell]:
         """Return every trial."""
@@ -452,6 +454,10 @@ class NeuralExperiment:
         for name in ("trials", *_MARKED_TRIAL_FIELDS):
             fields[name] = [Spec.from_json("trial", spec) for spec in data.get(name, ())]
         return NeuralExperiment(**fields, claim=data.get("claim", ""), release=data.get("release"))
+
+
+def _make_absolute(location: str | Sequence[str]) -> Any:
+    return str(Path(location).absolute()) if isinstance(location, str | Path) else [*map(_make_absolute, location)]
 
 
 _MARKED_TRIAL_FIELDS = ("against", "about")  # fields that list a subset of ``trials``

@@ -43,6 +43,11 @@ class ExperimentPlan:
     left_out: Sequence[Any]
     table: pa.Table
 
+    @property
+    def description(self) -> list[str]:
+        """The distinct paragraphs in which trials say what they have read."""
+        return list(dict.fromkeys(text for cell in self.cells for text in getattr(cell, "description", ())))
+
 
 def plan_experiment(
     experiment: Declaration, apart: IsolatedCall, *, lenient: bool = False, workers: int = 1

@@ -7,15 +7,17 @@ so built-in trials with a validation part are tuned on that part.
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Sequence
+import warnings
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from statistics import fmean
+from typing import Any, NamedTuple
 
 from ..analysis.results.grouping import group_by
 from ..analysis.results.trial_log import NeuralLog, open_log
 from ..analysis.results.trials.summaries import direction, find_primary_metric
 from ..analysis.results.trials.variants import TrialFacts
-from ..errors import BadParameter, NotLogged
+from ..errors import BadParameter, FailureWarning, NotLogged
 from ..io.store.run_entries import ChoiceEntry, ExtraEntries, TuningEntry
 from ..io.store.run_folder import RunFolder
 from ..neural.added_methods import identify_task
@@ -34,7 +36,7 @@ from ..scheduler.processes import exit_if_worker_importing
 from ..simulation.declaring.definitions import list_user_methods
 from ..simulation.declaring.values import format_parameters
 from ..simulation.specs import Spec
-from ..text.wording import join_first_names
+from ..text.wording import join_first_names, shorten_text
 from .declarations import plan_experiment
 from .held_out import TUNING_SEED_BIT, Tuning, find_edge_parameters, run_chosen, run_tuning
 from .run import Run
@@ -42,7 +44,16 @@ from .update import Request, update
 
 _PART_PARAMETERS = ("part", "split")  # with which a built-in trial evaluates on "test" or on "validation" data
 _DEFAULT_TUNING = Tuning(replications=1)  # of trials that are tuned by default: each try is a whole training
+_MAX_CAUSE_LENGTH = 200  # characters
 _SUGGESTED_REPLICATIONS = 4  # in the command that tunes all methods
+
+
+class _Choice(NamedTuple):
+    """The best setting of a method, the metric that has chosen it, and a line for each setting that has failed."""
+
+    best: Setting
+    metric: str | None = None
+    failed: Sequence[str] = ()
 
 
 def run_trials(
@@ -58,7 +69,8 @@ def run_trials(
         command: The user's command, for the advice on methods that are not tuned equally.
 
     Returns:
-        The run of the chosen settings; or the tuning run, if that has failed or was interrupted.
+        The run of the chosen settings; or the tuning run, if that was interrupted, or if all settings of a
+        method have failed.
     """
     exit_if_worker_importing()
     if tuning is None and not any(map(is_tuned_by_default, study.trials)):
@@ -76,20 +88,24 @@ def run_trials(
 
     tuning = tuning or _DEFAULT_TUNING
     experiment = _declare_tuning(study, groups, tuning)
-    tuning_run = run_tuning(experiment, out, request)
-    if tuning_run.failures or tuning_run.interrupted:
+    with warnings.catch_warnings(action="ignore", category=FailureWarning):  # the run's notes name such settings
+        tuning_run = run_tuning(experiment, out, request)
+    causes = dict.fromkeys(tuning_run.waiting, "its model could not be trained")
+    causes |= {failure.cell: failure.cause for failure in tuning_run.failures}
+    has_failed = [all(causes.keys() & _list_keys(experiment, setting, tuning) for setting in each) for each in groups]
+    if tuning_run.interrupted or any(has_failed):
         return tuning_run
 
     log = open_log([RunFolder(tuning_run.place)])
-    choices = [_choose_setting(log, experiment, settings, tuning) for settings in groups]
-    if not any(deciding for _, deciding in choices):
+    choices = [_choose_setting(log, experiment, settings, tuning, causes) for settings in groups]
+    if not any(choice.metric for choice in choices):
         raise BadParameter(
             f"no metric of '{study.name}' ranks the settings: list one in larger_is_better or smaller_is_better of the "
             "trial's class, and first in headline"
         )
 
-    groups = [settings if deciding else settings[:1] for settings, (_, deciding) in zip(groups, choices, strict=True)]
-    chosen = _declare_chosen(study, [best for best, _ in choices], left_out)
+    groups = [settings if choice.metric else settings[:1] for settings, choice in zip(groups, choices, strict=True)]
+    chosen = _declare_chosen(study, [choice.best for choice in choices], left_out)
     entries = _note_unequal_tuning(groups, command)
     entries["tuning"] = _describe_tuning(experiment, tuning, groups, choices)
     return run_chosen(chosen, tuning_run, request, **entries)
@@ -100,7 +116,11 @@ def _group_playable_settings(
 ) -> tuple[list[list[Setting]], list[Spec]]:
     """Check the whole study before any training. Return the settings, and the trials that do not suit their model."""
     with IsolatedCall.of(request.settings, request.progress()) as call_isolated:
-        planned_keys = {cell.key for cell in plan_experiment(study, call_isolated).cells}
+        plan = plan_experiment(study, call_isolated)
+    for line in "\n".join(plan.description).splitlines():
+        request.say(line)
+
+    planned_keys = {cell.key for cell in plan.cells}
     playable = [spec for spec in study.trials if _compute_key(study, spec) in planned_keys]
     left_out = [spec for spec in study.trials if spec not in playable]
     return group_settings(playable, only_default=only_default), left_out
@@ -148,33 +168,32 @@ def _hold_out(study: NeuralExperiment, spec: Spec, tuning: Tuning) -> Sequence[S
     return held_out.trials
 
 
+def _list_keys(experiment: NeuralExperiment, setting: Setting, tuning: Tuning) -> list[str]:
+    """Return the keys of a setting's cells in the tuning."""
+    return [_compute_key(experiment, copy) for spec in setting.trials for copy in _hold_out(experiment, spec, tuning)]
+
+
 def _choose_setting(
-    log: NeuralLog, experiment: NeuralExperiment, settings: Sequence[Setting], tuning: Tuning
-) -> tuple[Setting, str | None]:
-    """Return the setting with the best mean, and the deciding metric.
+    log: NeuralLog, experiment: NeuralExperiment, settings: Sequence[Setting], tuning: Tuning, causes: Mapping[str, str]
+) -> _Choice:
+    """Choose the setting with the best mean. One that has diverged, or has a key in ``causes``, ranks last.
 
     The other headline metrics break ties, as at an accuracy of 1. If no metric ranks the settings, the first is kept.
     """
     if len(settings) == 1:
-        return settings[0], None
+        return _Choice(settings[0])
 
     facts_by_key = {facts.key: facts for facts in log.trials}
-    trials = [
-        [
-            facts_by_key[_compute_key(experiment, copy)]
-            for spec in setting.trials
-            for copy in _hold_out(experiment, spec, tuning)
-        ]
-        for setting in settings
-    ]
+    keys = [_list_keys(experiment, setting, tuning) for setting in settings]
+    trials = [[facts_by_key[key] for key in setting_keys] for setting_keys in keys]
     own_keys = {facts.key for setting_trials in trials for facts in setting_trials}
     name = _name_method(settings[0].declared[0])
     variants = [variant for variant in log.variants() if variant.first.key in own_keys]
     if (deciding := find_primary_metric(log, variants)) is None:
-        return settings[0], None
+        return _Choice(settings[0])
 
     def compute_cost(setting_trials: Sequence[TrialFacts], metric: str) -> float:
-        if not all(metric in log.metrics(facts) for facts in setting_trials):
+        if not all(facts.key not in causes and metric in log.metrics(facts) for facts in setting_trials):
             return math.inf
         mean = fmean(float(log.values(facts, metric)[2].mean()) for facts in setting_trials)
         sign = -1 if direction(metric, variants) == "larger" else 1
@@ -184,7 +203,18 @@ def _choose_setting(
     costs = [[compute_cost(setting_trials, metric) for metric in metrics] for setting_trials in trials]
     if min(costs)[0] == math.inf:
         raise NotLogged(f"no setting of {name} has a finite mean of {metrics[0]}: sweep other values")
-    return settings[costs.index(min(costs))], metrics[0]
+
+    failed = []
+    for setting, setting_keys, (cost, *_) in zip(settings, keys, costs, strict=True):
+        if cost == math.inf:
+            cause = next((f"failed in {causes[key]}" for key in setting_keys if key in causes), None)
+            outcome = shorten_text(cause or f"has no finite {metrics[0]}", _MAX_CAUSE_LENGTH)
+            failed.append(f"{format_parameters(_shorten_paths(setting))} {outcome}")
+    return _Choice(settings[costs.index(min(costs))], metrics[0], failed)
+
+
+def _shorten_paths(setting: Setting) -> dict[str, Any]:
+    return {path.removeprefix(OPTIONS): value for path, value in setting.values.items()}
 
 
 def _declare_chosen(study: NeuralExperiment, best: Sequence[Setting], left_out: Sequence[Spec]) -> NeuralExperiment:
@@ -216,22 +246,21 @@ def _describe_tuning(
     experiment: NeuralExperiment,
     tuning: Tuning,
     groups: Sequence[Sequence[Setting]],
-    choices: Sequence[tuple[Setting, str | None]],
+    choices: Sequence[_Choice],
 ) -> TuningEntry:
     """Return the entry ``tuning`` of run.json."""
     entries: list[ChoiceEntry] = []
-    for settings, (best, _) in zip(groups, choices, strict=True):
-        values, *others = (
-            {path.removeprefix(OPTIONS): value for path, value in setting.values.items()}
-            for setting in (best, *settings)
-        )
+    for settings, (best, _, failed) in zip(groups, choices, strict=True):
+        values, *others = map(_shorten_paths, (best, *settings))
         spec = _restore_title(experiment, best.trials[0], best.values)
         label = f"{spec.title} with {format_parameters(values)}" if spec.title and values else spec.label
         if len(settings) > 1 or not read_trial_properties(spec)["control"]:
             edges = find_edge_parameters(values, others)
             entries.append({"chosen": label, "settings": len(settings), "at_edge": edges, "values": values})
+        if failed:
+            entries[-1]["failed"] = list(failed)
 
-    metrics = dict.fromkeys(deciding for _, deciding in choices if deciding)
+    metrics = dict.fromkeys(choice.metric for choice in choices if choice.metric)
     on_validation = [
         any(spec.changed.get(name) == "validation" for name in _PART_PARAMETERS) for spec in experiment.trials
     ]

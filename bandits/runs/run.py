@@ -191,6 +191,8 @@ def describe_new_run(
     """
     record = describe_start(experiment.as_json(), experiment.stream_version)
     record.left_out = [cast(LeftOutEntry, asdict(pair)) for pair in plan.left_out]
+    if plan.description:
+        record.data_description = plan.description
     record.plugins = describe_plugins()
     record.sources = code.describe_sources(run_path, copied_sources)
     record.user_code = code.describe_definitions(plan.cells)

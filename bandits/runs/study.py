@@ -58,7 +58,8 @@ def run(
 
     Raises:
         UsageError: The experiment is invalid, or the folder holds something else; nothing was played.
-        PlayError: A setting failed during the tuning. Other failures give a `bandits.errors.FailureWarning`.
+        PlayError: A setting of an agent, or every setting of a neural method, failed during the tuning. Other
+            failures give a `bandits.errors.FailureWarning`.
 
     Example:
         >>> from bandits import Experiment, agent, environment, run

@@ -220,7 +220,7 @@ def read_label(label: str) -> tuple[str, list[str]]:
         return label, []
 
     parts: list[str] = []
-    for part in split(call[2]):
+    for part in split(call[2].replace(")(", ", ")):  # --set appends its own brackets to a title such as lora(r=2)
         name, equals, value = part.partition("=")
         nested, settings = read_label(value)
         if equals and value.startswith("{") and value.endswith("}"):

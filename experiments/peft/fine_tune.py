@@ -2,12 +2,14 @@
 
     bandits run fine_tune --model MODEL --text reviews.csv --plugin mine.py --agents +mine --report
 
-LoRA, full fine-tuning and a linear probe classify texts or images, or model language. ``--agents +dora`` adds any
+LoRA, full fine-tuning and a linear probe classify texts, sentence pairs or images, predict scores, or model
+language. ``--agents +dora`` adds any
 method of the library peft. Without ``--model``, a small random transformer learns generated sentences.
 """
 
 from __future__ import annotations
 
+import math
 import warnings
 from collections.abc import Mapping
 from dataclasses import fields
@@ -18,12 +20,14 @@ from bandits import NeuralExperiment, checks, register_experiment, register_tria
 from bandits.errors import BadParameter, in_one_line
 from bandits.neural.errors import UnsuitableMethod
 from bandits.neural.methods.peft.fine_tuning.source import Source, hash_files
-from bandits.neural.methods.peft.tuners import Frozen, PeftMethod, Probe, TunerMethod, load_peft_methods
+from bandits.neural.methods.peft.tuners import Frozen, PeftMethod, Probe, TunerMethod, get_logged, load_peft_methods
 from bandits.neural.methods.registration import MethodTrial, RegisteredMethod
+from bandits.text.wording import count
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
     from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
+    from bandits.neural.methods.peft.fine_tuning.task import Task
     from bandits.simulation.specs import Spec
 
 __all__ = ["EXPERIMENT", "FineTune"]
@@ -32,9 +36,13 @@ _MAX_RATE = 1e6
 _checked: set[tuple[Any, ...]] = set()  # methods that have made a step on a task, in this process
 
 
-@register_trial("fine_tune", source="LoRA: Hu et al. (2022); other methods: the library peft")
+@register_trial("fine_tune", version=2, source="LoRA: Hu et al. (2022); other methods: the library peft")
 class FineTune(MethodTrial):
-    """Fine-tune a transformer with one method, and log accuracy and loss on held-out rows.
+    """Fine-tune a transformer with one method, and log its metrics on held-out rows.
+
+    Classification logs ``accuracy``, ``f1`` and ``matthews``; regression ``pearson`` and ``spearman``; language
+    modelling ``token_accuracy``. ``loss`` is the cross-entropy, or the mean squared error. With two classes, ``f1`` is
+    that of the second class in sorted order; with more classes, it is their mean.
 
     Counts: ``trainable`` weights with the head, and those that have ``changed``; ``state_bytes`` of the model, its
     gradients and the optimiser; ``activation_bytes`` that the first batch saves for the backward pass.
@@ -45,20 +53,26 @@ class FineTune(MethodTrial):
         model: Folder of a model of transformers, or the name of a model that ``hf download`` has fetched.
         weights: The model's digest, which ``--model`` fills in.
         layers: Keep only the model's first layers; 0 keeps all.
-        text: A table of texts and labels, a table with the columns prompt and completion, or a text.
+        text: A table or a text; or a folder or list of files whose names say their split, such as train.tsv.
         text_digest: Hash of the text, which is filled in.
-        images: A folder with a subfolder for each class.
+        images: A folder with a subfolder for each class, or with such folders named train, val and test.
         images_digest: Hash of the images, which is filled in.
         length: Most tokens of a row; longer rows are cut.
         size: Side of an image; 0 for the model's own.
-        text_column: Column of the texts.
-        label_column: Column of the labels.
+        text_column: Column of the texts or prompts. By default, the usual names are tried, such as sentence.
+        label_column: Column of the labels, scores or completions. By default, the usual names are tried.
+        pair_column: Column of the second sentence of a pair.
+        objective: "classification", "regression" or "completion". By default, the names of the columns decide.
         steps: Training steps. The rate rises over the first tenth, and falls over the second half.
+        epochs: Passes over the training rows. If given, they decide the number of steps.
         batch_size: Rows of a step.
+        weight_decay: AdamW's decay of all trained weights, with biases and the head.
         lr: The largest learning rate. By default, a run chooses it on the validation rows.
         tries: Number of rates among which a run chooses, about a factor of 3 apart.
-        head_lr: The rate of the classification head, under all methods.
-        held_out: Most rows in the evaluation. Each replication draws its own.
+        head_lr: The rate of the head, under all methods.
+        refit: Whether to fit the head again after the training, to convergence like the probe's.
+        metric: The metric that decides the tuning and the verdict; by default accuracy, pearson or loss.
+        held_out: Most rows in the evaluation. Each replication draws its own. A given test split is evaluated whole.
         split: The rows to evaluate on: "test" or "validation".
     """
 
@@ -67,13 +81,13 @@ class FineTune(MethodTrial):
     gpus: ClassVar = 1
     at_once: ClassVar = 1
     libraries: ClassVar = ("transformers", "peft")
-    headline: ClassVar = ("accuracy", "loss")
-    larger_is_better: ClassVar = ("accuracy", "token_accuracy")
+    larger_is_better: ClassVar = ("accuracy", "token_accuracy", "pearson", "spearman", "f1", "matthews")
     smaller_is_better: ClassVar = ("loss",)
     counts: ClassVar = ("trainable", "changed", "state_bytes", "activation_bytes")
-    naming_parameters: ClassVar = ("tries",)  # so more tries keep the stored ones
+    naming_parameters: ClassVar = ("tries", "metric")  # so other values keep the stored tries
+    later_parameters: ClassVar = ("pair_column", "objective", "epochs", "weight_decay", "refit", "metric")
     where: ClassVar = {"model": "weights", "text": "text_digest", "images": "images_digest"}
-    task: ClassVar = ("model", "layers", "text", "images", "length", "size", "text_column", "label_column", "split")
+    _crops_images: ClassVar = False
 
     def __init__(
         self,
@@ -83,23 +97,30 @@ class FineTune(MethodTrial):
         model: str = "",
         weights: str = "",
         layers: int = 0,
-        text: str = "",
+        text: str | tuple[str, ...] = "",
         text_digest: str = "",
         images: str = "",
         images_digest: str = "",
         length: int = 128,
         size: int = 0,
-        text_column: str = "text",
-        label_column: str = "label",
+        text_column: str | int = "text",
+        label_column: str | int = "label",
+        pair_column: str | int = "",
+        objective: str = "",
         steps: int = 1000,
+        epochs: float | None = None,
         batch_size: int = 16,
+        weight_decay: float = 0.0,
         lr: float | None = None,
         tries: int = 7,
         head_lr: float = 0.01,
+        refit: bool = False,
+        metric: str = "",
         held_out: int = 2000,
         split: str = "test",
     ) -> None:
-        given = locals()
+        given = locals() | {"crops_images": self._crops_images}
+        given |= {name: str(value) for name, value in given.items() if name.endswith("_column")}  # without a header
         self._source = Source(**{field.name: given[field.name] for field in fields(Source)})
         for field in fields(Source):
             if field.type == "str":
@@ -109,6 +130,10 @@ class FineTune(MethodTrial):
         checks.whole("tries", tries, 1, 30)
         checks.positive("lr", lr, most=_MAX_RATE, optional=True)
         checks.positive("head_lr", head_lr, most=_MAX_RATE)
+        checks.positive("epochs", epochs, optional=True)
+        checks.at_least("weight_decay", weight_decay, 0)
+        if objective:
+            checks.choice("objective", objective, ("classification", "regression", "completion"))
         if text and images:
             raise BadParameter("give either --text or --images, not both")
         if (text or images or layers) and not model:
@@ -116,11 +141,26 @@ class FineTune(MethodTrial):
 
         self._method: TunerMethod = self.require_method(method)
         self._options = self._method.check_options(options)
-        self._sizes = {"head_lr": head_lr, "steps": steps, "batch_size": batch_size}
+        self._sizes = {"head_lr": head_lr, "batch_size": batch_size, "weight_decay": weight_decay}
         self.lr = lr or self._method.function.lr
         self.steps = steps
+        self.epochs = epochs
+        self.batch_size = batch_size
+        self.refit = checks.yes_or_no("refit", refit)
+        self.metric = checks.text("metric", metric)
         self.held_out = held_out
         self.split = checks.choice("split", split, ("test", "validation"))
+
+    @property
+    def headline(self) -> tuple[str, ...]:
+        """The deciding metric, and those that break ties."""
+        return tuple(dict.fromkeys(filter(None, (self.metric, "accuracy", "pearson", "loss"))))
+
+    @property
+    def task(self) -> tuple[str, ...]:
+        """The parameters that define the task."""
+        later = [name for name in ("pair_column", "objective") if getattr(self._source, name)]
+        return ("model", "layers", "text", "images", "length", "size", "text_column", "label_column", "split", *later)
 
     @property
     def control(self) -> bool:
@@ -137,8 +177,13 @@ class FineTune(MethodTrial):
         """Fill in the digest of the data. A method without a learning rate gets none, so a sweep makes no copies."""
         resolved = dict(given)
         for name in ("text", "images"):
-            if given.get(name) and isinstance(given[name], str) and not given.get(f"{name}_digest"):
-                resolved |= {name: str(Path(given[name]).absolute()), f"{name}_digest": hash_files(name, given[name])}
+            location = given.get(name)
+            if location and isinstance(location, str | list | tuple) and not given.get(f"{name}_digest"):
+                resolved[f"{name}_digest"] = hash_files(name, location)
+                if isinstance(location, str):
+                    resolved[name] = str(Path(location).absolute())
+                else:
+                    resolved[name] = [str(Path(path).absolute()) for path in location]
         method = given.get("method")
         if method in ("probe", "frozen") and cls.require_method(method).function in (Probe, Frozen):
             resolved.pop("lr", None)
@@ -154,6 +199,7 @@ class FineTune(MethodTrial):
         import torch
 
         from bandits.neural.devices import need_packages
+        from bandits.neural.methods.peft.fine_tuning.metrics import list_metrics
         from bandits.neural.methods.peft.fine_tuning.tasks import load_task
         from bandits.neural.pipelines.pretrained import examine
 
@@ -162,8 +208,16 @@ class FineTune(MethodTrial):
         if source.model:
             examine(source.model, source.weights, ("encoder",))
         task = load_task(source)
-        if (key := (source, self._method.function, repr(self._options))) in _checked:
+        if self.metric:
+            checks.choice("metric for these data", self.metric, list_metrics(task))
+        if (key := (source, self._method.function, repr(self._options), self._sizes["weight_decay"])) in _checked:
             return
+        if (source,) not in _checked:
+            model = task.load_model()  # refuses missing weights, also in the later layers
+            if not task.n_outputs:
+                task.check_causal(model)
+            del model
+            _checked.add((source,))
         if source.model and not (source.text or source.images):
             warnings.warn("generated sentences cannot rank good methods: add --text or --images", stacklevel=1)
 
@@ -173,6 +227,7 @@ class FineTune(MethodTrial):
                 with torch.random.fork_rng([]), warnings.catch_warnings(action="ignore"):
                     training = self._prepare(task.load_model(layers=layers), 0, batch_size=2)
                     if training.tuner.weights:
+                        training.check_gradients()
                         training.step(1)
             except UnsuitableMethod:
                 raise
@@ -191,23 +246,53 @@ class FineTune(MethodTrial):
             raise UnsuitableMethod(f"peft fails with {in_one_line(failure, 200)}") from None
         raise BadParameter(f"{self._method.name} fails in its first step: {in_one_line(failure, 200)}") from failure
 
+    def describe_inputs(self) -> list[str]:
+        """Return a paragraph on the data, and one on the training of a reported trial."""
+        task = self._load_task().prepare_for("test")
+        steps = self._count_steps(task)
+        epochs = steps * self.batch_size / len(task.parts["train"])
+        lines = [f"Training: {count(steps, 'step')} of {count(self.batch_size, 'row')}, or {epochs:.3g} epochs"]
+        if self.refit and task.n_outputs:
+            lines.append('every head is then refitted like the probe\'s; papers report --set "*.refit=false"')
+        if not task.division.is_given and self.held_out < len(task.parts["test"]):
+            lines.append(f"each replication evaluates held_out={self.held_out} of the test rows")
+        return ["Data: " + "\n  ".join(task.description), "\n  ".join(lines)]
+
+    def _load_task(self) -> Task:
+        from bandits.neural.methods.peft.fine_tuning.tasks import load_task
+
+        with warnings.catch_warnings(action="ignore"):  # `check` has given the warnings
+            return load_task(self._source)
+
+    def _count_steps(self, task: Task) -> int:
+        if self.epochs is None:
+            return self.steps
+        return math.ceil(self.epochs * len(task.parts["train"]) / self.batch_size)
+
     def _prepare(self, model: Any, seed: int, **sizes: Any) -> FineTuning:
         from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
-        from bandits.neural.methods.peft.fine_tuning.tasks import load_task
 
         tuner = self._method.function(**self._options)
-        return FineTuning(tuner, model, load_task(self._source), seed, lr=self.lr, **self._sizes | sizes)
+        task = self._load_task().prepare_for(self.split)
+        return FineTuning(tuner, model, task, seed, lr=self.lr, steps=self._count_steps(task), **self._sizes | sizes)
+
+    def _evaluate(self, training: FineTuning) -> dict[str, float]:
+        return training.evaluate(training.select_rows(self.split, self.held_out))
 
     def run(self, batch: Batch) -> None:
-        """Log accuracy or token_accuracy, loss, the counts and, on the test split, learning curves."""
+        """Log the task's metrics, the counts, the method's own metrics and, on the test split, learning curves."""
         from bandits.neural.methods.peft.fine_tuning.files import save_results
-        from bandits.neural.methods.peft.fine_tuning.tasks import load_task
 
-        training = self._prepare(load_task(self._source).load_model().to(batch.device), batch.torch_seed)
-        counts = {"trainable": training.trainable, "changed": training.train(batch, with_curves=self.split == "test")}
+        training = self._prepare(self._load_task().load_model().to(batch.device), batch.torch_seed)
+        changed = training.train(batch, with_curves=self.split == "test", refit=self.refit)
+        counts = {"trainable": training.trainable, "changed": changed}
         counts |= {"state_bytes": training.count_state_bytes(), "activation_bytes": training.activation_bytes}
-        for name, value in (training.evaluate(self.split, self.held_out) | counts).items():
-            batch.log(self.steps, name, value)
+        for (step, name), value in get_logged(training.tuner).items():
+            if name in (*self.larger_is_better, *self.counts, "loss", "training_loss", "validation_loss"):
+                raise BadParameter(f"{self._method.name} logs '{name}', a metric of the study: choose another name")
+            batch.log(step, name, value)
+        for name, value in (self._evaluate(training) | counts).items():
+            batch.log(len(training.batches), name, value)
         if batch.kept_replications:
             save_results(training, batch.folder(), self.split, self.held_out)
 
@@ -222,7 +307,7 @@ PRETRAINED = NeuralExperiment(
     trials=_declare_trials(),
     replications=5,
     keep=1,
-    smoke={"replications": 5, "trials": _declare_trials(steps=60, tries=5, held_out=400)},
+    smoke={"replications": 5, "trials": _declare_trials(steps=60, tries=5, held_out=400, refit=True)},
 )
 
 EXPERIMENT = register_experiment(

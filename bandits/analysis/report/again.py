@@ -113,9 +113,10 @@ def _build_run_command(record: RunRecord) -> str | None:
 
     flags = []
     for option, value in options.items():
-        flags.append(f"--{option}")
-        if value is not True:
-            flags.append(shell_quote(value))
+        for item in value if isinstance(value, list) else [value]:
+            flags.append(f"--{option}")
+            if item is not True:
+                flags.append(shell_quote(item))
     return " ".join([f"bandits run {shell_quote(name)}", *flags])
 
 

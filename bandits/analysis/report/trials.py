@@ -115,6 +115,9 @@ def build_neural_page(opened: NeuralLog, facts: RecordLike, path: str, figures: 
     title = "All numbers"
     if opened.search.get("rungs"):
         title += " of the trials that were not stopped"
+    if record.data_description:
+        lines = [line.strip() for paragraph in record.data_description for line in paragraph.splitlines()]
+        top.append(section("Data and training", as_list(lines)))
     body = [
         *top,
         *render_texts(opened),

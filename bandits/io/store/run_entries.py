@@ -93,6 +93,7 @@ class ChoiceEntry(TypedDict):
     settings: int
     at_edge: list[str]
     values: NotRequired[dict[str, Any]]  # of a trial's tuned parameters
+    failed: NotRequired[list[str]]  # the settings that have failed or diverged, each with the cause
 
 
 class TuningEntry(TypedDict):

@@ -57,6 +57,7 @@ def _describe_tuning(folder: RunFolder, record: RunRecord) -> list[str]:
         if choice["at_edge"]:
             line += f"; {join_names(choice['at_edge'], 'and')} at the edge of the sweep"
         lines.append(line)
+        lines += [f"    ranked last: {failure}" for failure in choice.get("failed", ())]
 
     if "goal" in tuning and tuning["goal"] is None:
         lines.append(f"The study states no goal for {tuning['metric']}, so the least mean was chosen.")

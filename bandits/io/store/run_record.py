@@ -136,6 +136,7 @@ class RunRecord:
     finished = _Entry[str | None]("finished", None)
     wall_s = _Entry[float]("wall_s", 0.0)
     resumed = _Entry[Sequence[ResumeEntry]]("resumed", ())
+    data_description = _Entry[Sequence[str]]("data_description", ())  # paragraphs on what the trials have read
     notes = _Entry[Sequence[str]]("notes", ())
 
     # Hardware

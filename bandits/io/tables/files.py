@@ -19,16 +19,19 @@ from ...errors import BadParameter, in_one_line
 from ..store.driver_files import read_on_driver
 from .columns import clean_columns, convert_to_plain_types, is_number, is_words
 from .file_formats.detection import RawTable, decompress, read_raw_table
-from .first_line import names_first_line
+from .file_formats.text_encodings import recode_to_utf8
+from .first_line import list_positions, names_first_line
 from .frames import cache_frame, compute_digest, convert_to_pandas, get_cache_path, is_frame
 from .labels import recover_labels
-from .layout import find_data_rows, is_row_counter, make_names_unique, select_rows
-from .revisions import MULTI_HOT, REVISED, compute_revised_digest, is_former
+from .layout import Head, find_data_rows, is_row_counter, make_names_unique, select_rows
+from .revisions import compute_marked_digest, compute_revised_digest, is_always_quoted, is_former
 from .size import check_size, describe_memory_error
 from .table import Table, as_text
 
 if TYPE_CHECKING:
     import pandas as pd
+
+_SENTENCE_WORDS = 3  # a first line with the cell 0 and a cell of so many words is no header
 
 
 def is_file(data: object) -> bool:
@@ -72,7 +75,7 @@ def choose_digest(data: object, parameter_values: Iterable[object]) -> str | Non
         return None
     content = content_of(str(data))
     if names_first_line(content, parameter_values):
-        return compute_digest(content)
+        return compute_marked_digest(content)
     return compute_revised_digest(content)
 
 
@@ -124,6 +127,37 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
     return table.with_columns(table.sparse)
 
 
+def read_verbatim_table(path: str) -> tuple[Table, pd.DataFrame]:
+    """Read a file like `read_table`. Also return the table's cells as they were written, for a model that reads text.
+
+    These cells keep their spaces and Unicode forms, and a number is the text that the file has. Lists stay lists.
+    """
+    content = read_checked_content(path, None)
+    with report_read_errors(path):
+        raw = _read_raw_sentences(decompress(content))
+        table = clean_table(path, raw, None)
+        cells = raw.verbatim()[raw.frame.columns] if raw.verbatim else raw.frame
+    if not len(table):
+        raise BadParameter(f"{table.name} has no rows below its header")
+
+    cells = cells.set_axis(_name_columns(raw)[1], axis=1)
+    if not raw.sparse:
+        cells = cells[find_data_rows(raw.frame)[0]].reset_index(drop=True)
+    cells = convert_to_plain_types(cells[table.frame.columns]).astype(object)
+    return table, cells.map(lambda cell: as_text(cell) if np.isscalar(cell) else cell, na_action="ignore")
+
+
+def _read_raw_sentences(content: bytes) -> RawTable:
+    """Parse a table of texts. A first line with a sentence and the label 0 is data, though pandas names columns so."""
+    raw = read_raw_table(content, None)
+    names = raw.head.names if raw.head and raw.separator and not raw.head.top else []
+    if "0" not in names or max(len(name.split()) for name in names) < _SENTENCE_WORDS:
+        return raw
+    header = raw.separator.join("x" * len(names)).encode()
+    raw = read_raw_table(header + b"\n" + recode_to_utf8(content)[0], None)
+    return raw._replace(head=Head(list_positions(names), first=0, named=False))
+
+
 def read_log_table(data: Any, digest: str | None, decimal: str | None, features: Iterable[str] | None) -> Table:
     """Read like `read_table`, but keep rare features of events, such as words, sparse unless listed in ``features``."""
     table = read_sparse_table(data, digest, decimal)
@@ -148,7 +182,7 @@ def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None 
 def read_checked_content(path: str, digest: str | None) -> bytes:
     """Read a file, and raise if the content is empty or has another digest."""
     content = content_of(path)
-    if digest is not None and compute_digest(content) != digest.removesuffix(MULTI_HOT).removesuffix(REVISED):
+    if digest is not None and compute_digest(content) != digest.partition("-")[0]:
         raise BadParameter(
             f"{path} has changed: its digest is {compute_digest(content)}, expected {digest}; restore the file, or "
             "declare the environment again"
@@ -161,18 +195,15 @@ def read_checked_content(path: str, digest: str | None) -> bytes:
 def _read_file(path: str, digest: str | None, decimal: str | None) -> Table:
     content = read_checked_content(path, digest)
     with report_read_errors(path):
-        return clean_table(path, read_raw_table(decompress(content), decimal, former=is_former(digest)), decimal)
+        revision = {"former": is_former(digest), "always_quoted": is_always_quoted(digest)}
+        return clean_table(path, read_raw_table(decompress(content), decimal, **revision), decimal)
 
 
 def clean_table(name: str, raw: RawTable, decimal: str | None) -> Table:
     """Clean a raw table: name the columns, drop the footer and empty columns, and parse numbers."""
     frame = raw.frame
     head = raw.head
-    if head is None:
-        names = [str(column).strip() for column in frame.columns]
-    else:
-        names = head.names
-    columns = make_names_unique([*names, *[""] * (frame.shape[1] - len(names))])
+    names, columns = _name_columns(raw)
     rows, footer_remarks = find_data_rows(frame)
     if raw.sparse:  # a row that looks empty may have values in the sparse columns
         rows = np.ones(len(frame), dtype=np.bool_)
@@ -213,6 +244,15 @@ def clean_table(name: str, raw: RawTable, decimal: str | None) -> Table:
         schema=raw.schema,
         sparse=dict(raw.sparse),
     )
+
+
+def _name_columns(raw: RawTable) -> tuple[list[str], list[str]]:
+    """Return the headings of a raw table, and a distinct name for each of its columns."""
+    if raw.head is None:
+        names = [str(column).strip() for column in raw.frame.columns]
+    else:
+        names = raw.head.names
+    return names, make_names_unique([*names, *[""] * (raw.frame.shape[1] - len(names))])
 
 
 def _read_labels(name: str, numbers: pd.Series, texts: Callable[[], Any], rows: Any) -> pd.Series:

@@ -13,22 +13,27 @@ readings are the same, and the cell keys are unchanged. A file whose columns the
 numbers has the bare digest: see `first_line`.
 
 In the same way, `MULTI_HOT` is appended for a table with a column such as "comedy|drama", whose labels become features.
+`UNQUOTED` comes before both marks, for a tab-separated file whose quotation marks belong to its texts. Without that
+mark, the readers get ``always_quoted=True``, and join lines as release 0.10.0 did.
 """
 
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 
 from .file_formats.arff import is_arff, read_arff
 from .file_formats.detection import decompress, read_headers
 from .file_formats.logs import is_log
 from .file_formats.text_encodings import recode_to_utf8
+from .file_formats.unquoted import is_unquoted
 from .file_formats.wabbit_labels import is_labelled
 from .file_formats.workbooks import is_workbook
 from .frames import compute_digest
 
 REVISED = "-2"
 MULTI_HOT = "-m"
+UNQUOTED = "-q"
 
 _LONG_NUMBER = r"(?<![\w.])\d\d++(?![\w.])"  # such numbers sort differently as text
 _AFFECTED_ARFF = re.compile(
@@ -43,7 +48,20 @@ def compute_revised_digest(content: bytes) -> str:
         is_revised = _may_be_revised(decompress(content))
     except Exception:  # an unreadable file is reported later, when the environment is built
         is_revised = True
-    return compute_digest(content) + REVISED * is_revised
+    return compute_marked_digest(content) + REVISED * is_revised
+
+
+def compute_marked_digest(content: bytes) -> str:
+    """Return the digest of a file, with the mark `UNQUOTED` if the file needs it."""
+    with suppress(Exception):  # an unreadable or binary file
+        if is_unquoted(recode_to_utf8(decompress(content))[0]):
+            return compute_digest(content) + UNQUOTED
+    return compute_digest(content)
+
+
+def is_always_quoted(digest: str | None) -> bool:
+    """Return whether a declaration with this digest takes every leading quotation mark for the start of a cell."""
+    return digest is not None and UNQUOTED not in digest
 
 
 def is_former(digest: str | None) -> bool:

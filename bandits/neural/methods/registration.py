@@ -137,6 +137,10 @@ class MethodTrial(ABC):
         """Return whether the options come from a tuning that the package has stored."""
         return False
 
+    def describe_inputs(self) -> Sequence[str]:
+        """Return paragraphs on what the trial reads, which a run prints before it starts, and keeps for the report."""
+        return ()
+
     @classmethod
     def accept_entry(cls, entry: Entry) -> RegisteredMethod | None:
         """Return the method of a registry entry, or None if the trial cannot play that method."""

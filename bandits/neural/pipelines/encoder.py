@@ -10,7 +10,7 @@ from typing import Any
 import torch
 
 from ..errors import AdapterError
-from .folder import from_transformers, guard_loading, locate
+from .folder import POOLER, from_transformers, guard_loading, locate
 
 INDEX = "config.json"
 FILES = ("config.json", "*.safetensors", "*.bin", "tokenizer*", "vocab*", "merges.txt")
@@ -54,6 +54,6 @@ def load(model: str | Path, *, device: torch.device | str = "cpu", dtype: torch.
     """Load a transformer, as `Adapter.load` loads a pipeline."""
     folder = locate(model, INDEX)
     with guard_loading(f"the model at '{model}'"):
-        network = from_transformers("AutoModel", folder, dtype=dtype)
+        network = from_transformers("AutoModel", folder, unused=POOLER, dtype=dtype)
         tokenizer = from_transformers("AutoTokenizer", folder)
     return Encoder(network.to(device).eval().requires_grad_(False), tokenizer, hash_model_files(folder))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,6 +17,7 @@ from ..errors import AdapterError, WeightsNotFound
 
 INDEX = "model_index.json"  # of a pipeline of diffusers; a model of transformers has config.json
 LIBRARIES = ("diffusers", "transformers", "stable_diffusion", None)  # allowed sources of a pipeline's parts
+POOLER = ("pooler",)  # the checkpoints of classifiers and masked models lack this part of their ``AutoModel``
 
 
 @dataclass(frozen=True)
@@ -145,26 +146,55 @@ def read_settings(file: Path) -> dict[str, Any]:
         raise AdapterError(f"{file} cannot be read: {in_one_line(error)}") from error
 
 
-def from_transformers(kind: str, folder: str | Path, **options: Any) -> Any:
-    """Load a folder with a class of transformers, such as ``AutoModel``.
+def from_transformers(kind: str, folder: str | Path, *, unused: Collection[str] = (), **options: Any) -> Any:
+    """Load a folder with a class of transformers, such as ``AutoModel``. Only the ``unused`` parts may lack weights.
 
     Custom code is never run. Without ``trust_remote_code=False`` the library would prompt, and a worker cannot reply.
 
     Raises:
-        AdapterError: The model cannot be loaded without its own code.
+        AdapterError: The model cannot be loaded without its own code, or some of its weights would be random.
     """
     import transformers
 
     load = getattr(transformers, kind).from_pretrained
+    if is_model := kind.startswith("AutoModel") or _is_model_class(kind):
+        options["output_loading_info"] = True
     try:
         with weights_only():
-            return load(str(folder), local_files_only=True, trust_remote_code=False, **options)
+            loaded = load(str(folder), local_files_only=True, trust_remote_code=False, **options)
     except ValueError as error:
         if "trust_remote_code" not in str(error):
             raise
         raise AdapterError(
             f"the model in {folder} needs custom code, which is never run: give a model that transformers supports"
         ) from error
+    if not is_model:
+        return loaded
+
+    model, report = loaded
+    _refuse_missing(folder, [name for name in report["missing_keys"] if set(name.split(".")).isdisjoint(unused)])
+    return model
+
+
+def _is_model_class(kind: str) -> bool:
+    import transformers
+
+    cls = getattr(transformers, kind, None)
+    return isinstance(cls, type) and issubclass(cls, transformers.PreTrainedModel)
+
+
+def check_loaded(network: Any, folder: Path) -> Any:
+    """Return a network of diffusers, unless its files lack weights. diffusers leaves these on the device "meta"."""
+    _refuse_missing(folder, [name for name, weight in network.named_parameters() if weight.is_meta])
+    return network
+
+
+def _refuse_missing(folder: str | Path, names: Collection[str]) -> None:
+    if names:
+        raise AdapterError(
+            f"{len(names):,} of its weights, such as {min(names)}, are missing in {folder} and would be random: save "
+            "the whole model with save_pretrained, without a wrapper such as torch.compile"
+        )
 
 
 def open_pipeline(kind: str, folder: Path, **options: Any) -> Any:
@@ -172,10 +202,19 @@ def open_pipeline(kind: str, folder: Path, **options: Any) -> Any:
     with guard_loading(f"the pipeline at '{folder}'"):
         import diffusers
 
+        for part, class_path in read_settings(folder / INDEX).items():  # diffusers would not report missing weights
+            is_transformer = isinstance(class_path, list) and class_path[0] == "transformers"
+            if is_transformer and part not in options and _is_model_class(class_path[1]):
+                settings = {"variant": detect_variant(folder, part), "dtype": options.get("dtype", "float32")}
+                options[part] = from_transformers(class_path[1], folder / part, unused=POOLER, **settings)
+
         load = getattr(diffusers, kind).from_pretrained
-        return load(
-            str(folder), local_files_only=True, trust_remote_code=False, variant=detect_variant(folder), **options
-        )
+        options |= {"local_files_only": True, "trust_remote_code": False, "variant": detect_variant(folder)}
+        pipeline = load(str(folder), **options)
+        for part, component in pipeline.components.items():
+            if isinstance(component, diffusers.ModelMixin):
+                check_loaded(component, locate_part(folder, part))
+        return pipeline
 
 
 @contextmanager

@@ -29,7 +29,16 @@ from ...shell import shell_quote
 from ..devices import number_type
 from ..errors import AdapterError
 from .adapter import freeze
-from .folder import Pipeline, check_parts, detect_variant, guard_loading, hash_pipeline_files, locate, open_pipeline
+from .folder import (
+    Pipeline,
+    check_loaded,
+    check_parts,
+    detect_variant,
+    guard_loading,
+    hash_pipeline_files,
+    locate,
+    open_pipeline,
+)
 from .offloading import place_pipeline
 from .schedule import Schedule
 from .style_networks import load_csd, load_previewer
@@ -81,6 +90,8 @@ def _load_decoder(prior: Any, folder: Path, dtype: torch.dtype) -> Any:
             part: kind.from_pretrained(str(folder), subfolder=part, variant=detect_variant(folder, part), **options)
             for part, kind in {"decoder": diffusers.StableCascadeUNet, "vqgan": PaellaVQModel}.items()
         }
+        for part, network in networks.items():
+            check_loaded(network, folder / part)
         shared = {"tokenizer": prior.tokenizer, "text_encoder": prior.text_encoder}
         return diffusers.StableCascadeDecoderPipeline(
             scheduler=diffusers.DDPMWuerstchenScheduler(), **shared, **networks

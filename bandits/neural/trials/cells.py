@@ -119,6 +119,7 @@ class TrialCell:
         reference: Whether the other trials of the task are compared with this trial. Not part of the key.
         claimed: Whether the claim of the experiment is about this trial. Not part of the key.
         position: Index among the trials of the experiment. Not part of the key.
+        description: Paragraphs on what the trial reads. Not part of the key.
     """
 
     trial: Spec
@@ -128,6 +129,7 @@ class TrialCell:
     reference: bool = False
     claimed: bool = False
     position: int = field(default=0, compare=False)
+    description: Sequence[str] = field(default=(), compare=False)
     replays: ClassVar[bool] = True
 
     @property

@@ -120,3 +120,7 @@ def test_only_the_values_in_a_label_are_rounded():
     label = "arXiv 2305.14314(of=b(sd=0.30000000000000004), data=1.2345678.csv)"
 
     assert round_labels([label])[label] == "arXiv 2305.14314(of=b(sd=0.3), data=1.2345678.csv)"
+
+
+def test_title_with_two_pairs_of_brackets_is_shortened_whole():
+    assert shorten_labels(["lora(steps=4)", "lora(r=2)(steps=4)"]) == (["lora", "r=2"], ["All are lora(steps=4)."])

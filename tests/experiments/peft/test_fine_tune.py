@@ -1,16 +1,18 @@
 """The study `fine_tune`: equality with plain peft, fair splits, kept weights, plug-ins and bad input."""
 
 import json
+import re
 import shutil
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pandas as pd
 import pytest
 import torch
 from PIL import Image
-from safetensors.torch import load_file
-from torch.nn.functional import cross_entropy
+from safetensors.torch import load_file, save_file
+from torch.nn.functional import cross_entropy, mse_loss
 
 from bandits import load, load_plugin, trial
 from bandits.errors import BadParameter
@@ -18,6 +20,7 @@ from bandits.neural.batch import Batch
 from bandits.neural.errors import UnsuitableMethod
 from bandits.neural.methods.language.encoders import word_tokenizer
 from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
+from bandits.neural.methods.peft.fine_tuning.metrics import score_predictions
 from bandits.neural.methods.peft.fine_tuning.tasks import load_task, write_sentences
 from bandits.neural.methods.peft.tuners import Tuner, linear_layers, register_tuner
 from bandits.neural.trials import checkpoints
@@ -32,6 +35,7 @@ CPU = torch.device("cpu")
 TASKS = {
     "labels": {"model": "bert", "text": "labels.csv"},
     "completions": {"model": "gpt2", "text": "pairs.csv"},
+    "scores": {"model": "bert", "text": "glue"},
     "text": {"model": "gpt2", "text": "story.txt"},
     "images": {"model": "vit", "images": "shapes"},
 }
@@ -48,6 +52,11 @@ def inputs(tmp_path_factory):
     table = pd.DataFrame(rows[25:], columns=["text", "label"])  # with classes of unequal size
     table.to_csv(root / "labels.csv", index=False)
     table.set_axis(["prompt", "completion"], axis=1).to_csv(root / "pairs.csv", index=False)
+    pairs = table.assign(sentence2=table["text"][::-1].tolist(), score=7 + 0.3 * table["text"].str.len())
+    pairs = pairs.rename(columns={"text": "sentence1"}).drop(columns="label")
+    (root / "glue").mkdir()
+    for name, part in {"train": pairs[:100], "dev": pairs[100:], "test": pairs[:9].drop(columns="score")}.items():
+        part.to_csv(root / f"glue/{name}.tsv", sep="\t", index=False)
     (root / "story.txt").write_text(" ".join(table["text"]))
     for number, pixels in enumerate(np.random.default_rng(0).integers(0, 128, (45, 10, 14, 3), np.uint8)):
         (root / f"shapes/{number % 3}").mkdir(parents=True, exist_ok=True)
@@ -68,6 +77,7 @@ def inputs(tmp_path_factory):
     for name in ("bert", "gpt2"):
         tokenizer.save_pretrained(root / name)
     processor = {"image_mean": [0.4, 0.5, 0.6], "image_std": [0.2, 0.3, 0.4], "size": {"height": 8, "width": 8}}
+    processor |= {"image_processor_type": "ViTImageProcessor"}
     (root / "vit/preprocessor_config.json").write_text(json.dumps(processor))
     return root
 
@@ -108,12 +118,15 @@ def compute_plain_loss(model, head, inputs):
         return model(**inputs, labels=inputs["input_ids"], shift_labels=targets.contiguous()).loss
     hidden = model(**inputs).last_hidden_state
     mask = inputs.get("attention_mask", torch.ones(hidden.shape[:2]))[..., None]
-    return cross_entropy(head((hidden * mask).sum(1) / mask.sum(1)), targets)
+    outputs = head((hidden * mask).sum(1) / mask.sum(1))
+    return mse_loss(outputs[:, 0], targets) if targets.is_floating_point() else cross_entropy(outputs, targets)
 
 
-@pytest.mark.parametrize("task", TASKS)
-def test_logged_loss_equals_that_of_a_plain_peft_loop(declare, task):
-    spec = declare(task, options={"r": 3, "lora_dropout": 0.2})
+@pytest.mark.parametrize(
+    ("task", "decay"), [("labels", 0), ("labels", 0.7), ("completions", 0), ("text", 0.4), ("images", 0)]
+)
+def test_logged_loss_equals_that_of_a_plain_peft_loop(declare, task, decay):
+    spec = declare(task, options={"r": 3, "lora_dropout": 0.2}, weight_decay=decay)
     start = prepare(spec)
     config = peft.LoraConfig(r=3, lora_dropout=0.2, target_modules="all-linear")
     config.exclude_modules = ".*pooler.*" if start.task.classes else None
@@ -123,7 +136,7 @@ def test_logged_loss_equals_that_of_a_plain_peft_loop(declare, task):
     head = start.head if start.task.classes else None
     groups = [{"params": [weight for weight in model.parameters() if weight.requires_grad]}]
     groups += [{"params": head.parameters(), "lr": 0.03}] if head else []
-    optimiser = torch.optim.AdamW(groups, 0.02, weight_decay=0)
+    optimiser = torch.optim.AdamW(groups, 0.02, weight_decay=decay)
     schedule = torch.optim.lr_scheduler.LambdaLR(optimiser, lambda t: min(1, (6 - t) / 3))
 
     for rows, seed in zip(start.batches, start.dropout_seeds, strict=True):
@@ -153,7 +166,8 @@ def test_rows_that_the_model_cannot_tell_apart_are_in_one_part_only(declare, inp
     table = pd.read_csv(inputs / "labels.csv")
     pd.concat([table, table.assign(text=table["text"].str.upper())]).to_csv(tmp_path / "twice.csv", index=False)
 
-    task = prepare(declare(text=str(tmp_path / "twice.csv"), length=6)).task
+    with pytest.warns(UserWarning, match="cannot tell 139 rows from earlier rows"):
+        task = prepare(declare(text=str(tmp_path / "twice.csv"), length=6)).task
 
     rows = torch.cat(list(task.parts.values()))
     assert len(task.x[rows].unique(dim=0)) == len(rows) == len(task.x.unique(dim=0))
@@ -181,7 +195,7 @@ def test_probe_equals_logistic_regression_at_convergence(declare):
     training.train(Batch(3, [0], CPU), with_curves=False)
 
     seen = training.task.make_inputs(training.batches.unique(), CPU)
-    features = training.task.apply(training.tuner.model, seen)
+    features = training.task.apply(training.tuner.model.eval(), seen)
     scaled = (features - features.mean(0)) / features.var(0, correction=0).sum().sqrt()
     expected = LogisticRegression(C=7.0, tol=1e-10, max_iter=5000).fit(scaled.double(), seen["targets"])
     assert np.allclose(training.head(features).softmax(1).detach(), expected.predict_proba(scaled), atol=1e-3)
@@ -193,6 +207,7 @@ def test_probe_equals_logistic_regression_at_convergence(declare):
         ("labels", "lora", "adapter"),
         ("completions", "full", "model"),
         ("labels", "aflora", "model"),
+        ("scores", "lora", "adapter"),
         pytest.param("images", "dora", "adapter", marks=slow),
         pytest.param("text", "vera", "adapter", marks=slow),
         pytest.param("labels", "pissa", "adapter", marks=slow),
@@ -212,8 +227,8 @@ def test_kept_weights_give_the_logged_loss_with_plain_libraries(declare, task, m
     else:
         model = load_base(spec, folder / "model")
     head = None
-    if task in ("labels", "images"):
-        head = torch.nn.Linear(16, len(json.loads((folder / "classes.json").read_text())))
+    if task in ("labels", "images", "scores"):
+        head = torch.nn.Linear(16, 1 if task == "scores" else len(json.loads((folder / "classes.json").read_text())))
         head.load_state_dict(load_file(folder / "head.safetensors"))
     loss = compute_plain_loss(model.eval(), head, load_file(folder / "test.safetensors"))
     assert loss.item() == pytest.approx(logged["loss"], rel=1e-4)
@@ -239,6 +254,123 @@ def test_methods_of_papers_train_as_plug_ins(declare, method):
     if method == "lori":
         assert logged["changed"] == pytest.approx(0.1 * logged["trainable"], rel=0.02)
     assert (logged["activation_bytes"] == 0) == (method == "sparsemezo")
+
+
+def test_refitted_head_is_ridge_regression_and_correlations_are_those_of_all_given_rows(declare, inputs):
+    from scipy.stats import pearsonr, spearmanr
+    from sklearn.linear_model import Ridge
+
+    spec = declare("scores", refit=True, epochs=0.33, length=20)
+    training = prepare(spec)
+    training.train(Batch(3, [0], CPU), with_curves=False)
+    seen, dev = (training.task.make_inputs(rows, CPU) for rows in (training.batches.unique(), torch.arange(100, 135)))
+    with torch.no_grad():
+        features, dev_features = (training.task.apply(training.tuner.model.eval(), rows) for rows in (seen, dev))
+    ridge = Ridge(features.var(0, correction=0).sum().item() / 30).fit(features.double(), seen["targets"])
+    predicted = ridge.predict(dev_features)
+    scores = pd.read_csv(inputs / "glue/dev.tsv", sep="\t")["score"]
+
+    logged, batch = play(spec)
+
+    assert batch.rows[-1][0] == 7, "0.33 epochs of all 100 rows, in batches of 5"
+    assert logged["pearson"] == pytest.approx(pearsonr(predicted, scores).statistic, abs=1e-4)
+    assert logged["spearman"] == pytest.approx(spearmanr(predicted, scores).statistic, abs=1e-3)
+    assert logged["loss"] == pytest.approx(np.mean((predicted - scores) ** 2), rel=1e-3)
+    assert "validation_loss" not in logged, "the only rows that are not trained on are the reported ones"
+
+
+def test_f1_and_matthews_of_two_classes():
+    task = SimpleNamespace(is_regression=False, classes=["0", "1"])
+    targets = torch.tensor([1, 1, 1, 1, 1, 0, 0, 0])
+    predicted = torch.tensor([1, 1, 1, 0, 0, 1, 0, 0])
+
+    scores = score_predictions(task, torch.eye(2)[predicted], targets)
+
+    assert scores == pytest.approx(
+        {"f1": 2 * 3 / (2 * 3 + 1 + 2), "matthews": (3 * 2 - 1 * 2) / (4 * 5 * 3 * 4) ** 0.5}
+    )
+
+
+def test_version_1_has_the_same_numbers_without_the_new_metrics(declare):
+    (former, _), (present, _) = play(declare(refit=True).pin("0.10.0")), play(declare())
+
+    assert present.keys() - former.keys() == {"f1", "matthews"}
+    assert former.items() <= present.items()
+
+
+@pytest.mark.parametrize("task", ["labels", "text"])
+def test_layers_to_transform_selects_the_layers(declare, task):
+    spec = declare(task, options={"layers_to_transform": [1]})
+    spec.build().check()
+
+    trained = [name for name, weight in prepare(spec).tuner.model.named_parameters() if weight.requires_grad]
+
+    assert trained
+    assert all(".1." in name for name in trained)
+
+
+def test_method_logs_its_own_metrics_and_keeps_its_own_names(declare):
+    @register_tuner
+    class Counted(Tuner):
+        def __init__(self, *, weight_decay=3):
+            self.weight_decay = weight_decay
+
+        def adapt(self, model):
+            self.log("stored_bits", torch.tensor([1.0, 4.0]))
+            return model.requires_grad_()
+
+        def step(self, loss):
+            super().step(loss)
+            self.log("own_decay", self.weight_decay * self.t)
+
+    logged, batch = play(declare(method="counted", weight_decay=0.1))
+
+    assert (logged["stored_bits"], logged["own_decay"]) == (2.5, 18)
+    assert [step for step, metric, _ in batch.rows if metric == "own_decay"] == [1, 2, 3, 4, 5, 6]
+
+
+def test_method_whose_weights_do_not_reach_the_output_is_refused_or_warned_of(declare):
+    @register_tuner
+    class Unused(Tuner):
+        def adapt(self, model):
+            model.spare = torch.nn.Parameter(torch.ones(3))
+            return model
+
+    @register_tuner
+    class Perturbed(Unused):
+        def step(self, loss):
+            self.model.spare.data -= loss().item()
+
+    with pytest.raises(BadParameter, match="only a head would learn"):
+        declare(method="unused").build().check()
+    with pytest.warns(UserWarning, match="at most a head has learnt"):
+        play(declare(method="perturbed"))
+
+
+@pytest.mark.parametrize("place", ["optimiser", "hook", "layer", "nowhere"])
+def test_state_outside_the_state_dict_prevents_checkpoints(declare, place):
+    def count_call(layer, arguments):
+        layer.calls += 1
+
+    @register_tuner
+    class Stateful(Tuner):
+        def adapt(self, model):
+            model.calls = 0
+            if place == "layer":
+                model.register_forward_pre_hook(count_call)
+            return model.requires_grad_()
+
+        def make_optimiser(self, weights):
+            optimiser = (type("Own", (torch.optim.SGD,), {}) if place == "optimiser" else torch.optim.SGD)(weights, 0.1)
+            if place == "hook":
+                optimiser.register_step_post_hook(lambda *arguments: None)
+            return optimiser
+
+    training = prepare(declare(method="stateful"))
+    before = training._list_plain_state()
+    training.step(1)
+
+    assert training._has_known_state(before) == (place == "nowhere")
 
 
 def test_full_fine_tuning_holds_four_copies_of_its_weights(declare):
@@ -313,7 +445,7 @@ def test_method_that_does_not_fit_is_unsuitable(declare, task, method, reason):
     ("changes", "message"),
     [
         ({"text": "one.csv"}, "has only the label 'dog'"),
-        ({"text": "unlabelled.csv"}, r"'label'.*label_column=NAME"),
+        ({"text": "unlabelled.csv"}, r'--set "\*.label_column=animal"'),
         ({"text": "missing.csv"}, "there is no file or folder"),
         ({"text": "short.txt"}, "does not predict the next token"),
         ({"text": "short.txt", "model": "gpt2"}, "0 different passages"),
@@ -323,6 +455,10 @@ def test_method_that_does_not_fit_is_unsuitable(declare, task, method, reason):
         ({"text": "", "images": "shapes"}, "give a model of images"),
         ({"text": "", "images": "shapes/0", "model": "vit"}, "a subfolder for each of at least two classes"),
         ({"text": "", "images": "shapes", "model": "vit", "size": 12}, "cannot read these data"),
+        ({"metric": "pearson"}, "metric for these data must be"),
+        ({"model": "compiled"}, "37 of its weights, such as embeddings.LayerNorm.bias, are missing"),
+        ({"text": "story.txt", "model": "bidirectional"}, "sees the tokens that it is to predict"),
+        ({"options": {"layers_to_transform": [0, 2]}}, "no such layer"),
         ({"method": "dorra"}, "Did you mean 'dora'"),
         ({"method": "vera", "options": {"rank": 4}}, "vera takes no option 'rank'"),
         ({"method": "idle"}, "idle fails in its first step.*no weight to train"),
@@ -336,6 +472,11 @@ def test_bad_input_gets_one_line_before_any_training(declare, inputs, tmp_path, 
     table.assign(label="dog").to_csv("one.csv", index=False)
     table.rename(columns={"label": "animal"}).to_csv("unlabelled.csv", index=False)
     Path("short.txt").write_text("the dog")
+    shutil.copytree("bert", "compiled")
+    weights = {f"_orig_mod.{name}": weight for name, weight in load_file("bert/model.safetensors").items()}
+    save_file(weights, "compiled/model.safetensors")
+    shutil.copytree("bert", "bidirectional")
+    transformers.BertLMHeadModel(transformers.AutoConfig.from_pretrained("bert")).save_pretrained("bidirectional")
     register_tuner(type("Idle", (Tuner,), {}))
 
     with pytest.raises(BadParameter, match=message) as caught:
@@ -361,6 +502,8 @@ def test_study_tunes_every_method_equally_on_validation_rows(bandits, inputs):
     assert result.code == 0, result.err
     assert result.err.count("left out") == 1
     assert result.out.count("best of 2 settings") == 3
+    assert result.err.count("Data: classification of texts, from the columns text and label") == 1
+    assert "81 for training" in json.loads(Path("run/run.json").read_text())["data_description"][0]
     tuning, log = load("run/tuning"), load("run")
     assert [facts.parameters["lr"] for facts in tuning.trials] == [0.003, 0.01, None, None, 0.03, 0.1]
     assert {facts.parameters["split"] for facts in tuning.trials} == {"validation"}
@@ -370,3 +513,27 @@ def test_study_tunes_every_method_equally_on_validation_rows(bandits, inputs):
     accuracies, losses = (tuning.summary(metric=name)["mean"].to_numpy()[4:] for name in ("accuracy", "loss"))
     assert log.trials[2].parameters["lr"] == min(zip(-accuracies, losses, (0.03, 0.1), strict=True))[2]
     assert set(log.compare("accuracy")[["agent", "other"]].to_numpy().ravel()) == {"lora", "probe", "bitfit"}
+
+
+@pytest.mark.slow
+def test_chosen_metric_decides_and_a_failing_rate_ranks_last(bandits, inputs):
+    @register_tuner
+    class Fragile(Tuner):
+        lr = 0.01
+
+        def adapt(self, model):
+            if self.lr > 0.02:
+                raise RuntimeError("the SVD does not converge")
+            return model.requires_grad_()
+
+    files = ["--text", inputs / "glue/dev.tsv", "--text", inputs / "glue/train.tsv"]
+    command = ["run", "fine_tune", "--model", inputs / "bert", *files, "--agents", "probe,fragile", "--out", "run"]
+    settings = [word for setting in ("steps=5", "tries=3", "metric=spearman") for word in ("--set", f"*.{setting}")]
+
+    result = bandits(*command, *settings, "--replications", 2, "--keep", 0, "--backend", "serial", "--report")
+
+    assert result.code == 0, result.err
+    said = " ".join(result.out.split())
+    assert "chosen by mean spearman" in said
+    assert re.search(r"ranked last: lr=0.03 failed in .*the SVD does not converge", said)
+    assert "all 35 rows of dev.tsv" in Path("run/report.html").read_text()

@@ -28,6 +28,7 @@ from .libsvm import LABEL, is_libsvm, read_dense_libsvm
 from .logs import is_log, is_npz, read_feedback_arrays, tabulate_log
 from .text import detect_layout, parse_text, split_text_rows
 from .text_encodings import recode_to_utf8
+from .unquoted import is_unquoted, quote_cells
 from .workbooks import ZIP, Sheet, is_workbook, read_workbook
 
 if TYPE_CHECKING:
@@ -53,6 +54,7 @@ class RawTable(NamedTuple):
     percent: Any = None  # whether a spreadsheet shows each cell as a percentage
     schema: Schema = Schema()
     sparse: Mapping[str, SparseColumn] = MappingProxyType({})  # columns beside the frame
+    verbatim: Callable[[], Any] | None = None  # reads the frame again, with spaces and numbers as the file has them
 
 
 def decompress(content: bytes) -> bytes:
@@ -82,8 +84,10 @@ def decompress(content: bytes) -> bytes:
     return content
 
 
-def read_raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> RawTable:
-    """Parse a decompressed file. With ``former``, read as release 0.4.0 did: see `revisions`."""
+def read_raw_table(
+    content: bytes, decimal: str | None, *, former: bool = False, always_quoted: bool = False
+) -> RawTable:
+    """Parse a decompressed file. For ``former`` and ``always_quoted``, the readings of stored runs, see `revisions`."""
     if is_npz(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
         if len(archive.namelist()) != 1:
@@ -114,10 +118,14 @@ def read_raw_table(content: bytes, decimal: str | None, *, former: bool = False)
         raise ValueError("it is a web page: open it in a spreadsheet, and save it as a workbook or CSV")
     if JSON.match(content):
         frame, left_out = read_json_table(content)
-        return RawTable(frame, remarks=[*remarks, *left_out])
+        remarks += left_out
+        return RawTable(frame, remarks=remarks, verbatim=lambda: read_json_table(content, verbatim=True)[0])
 
-    frame, head, separator, texts = parse_text(content, decimal, former=former)
-    return RawTable(frame, head, separator, remarks, texts)
+    if not always_quoted and is_unquoted(content):
+        content = quote_cells(content)
+        remarks.append("read its quotation marks as part of the texts")
+    frame, head, separator, texts, verbatim = parse_text(content, decimal, former=former)
+    return RawTable(frame, head, separator, remarks, texts, verbatim=verbatim)
 
 
 def read_headers(content: bytes, *, former: bool) -> list[list[str]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from ..cells import quote_cell
@@ -15,8 +16,10 @@ class _SeveralValues(ValueError):
     """A text goes on after its first value, as JSON lines do."""
 
 
-def read_json_table(content: bytes) -> tuple[pd.DataFrame, list[str]]:
+def read_json_table(content: bytes, *, verbatim: bool = False) -> tuple[pd.DataFrame, list[str]]:
     """Read the table in a JSON file. Return the frame, and a remark if the file has further tables.
+
+    With ``verbatim``, numbers stay the texts that the file has.
 
     Raises:
         ValueError: The file is not valid JSON, or holds no table.
@@ -24,14 +27,15 @@ def read_json_table(content: bytes) -> tuple[pd.DataFrame, list[str]]:
     import pandas as pd
     from pyarrow import ArrowInvalid
 
+    options = {"parse_int": str, "parse_float": str} if verbatim else {}
     try:
-        data = _parse_json(content, 1)
+        data = _parse_json(content, 1, options)
     except _SeveralValues:
-        try:
-            return _read_json_lines(content), []
-        except ArrowInvalid:  # a column mixes words and numbers
-            lines = enumerate(content.splitlines(), start=1)
-            data = [_parse_json(line, number) for number, line in lines if line.strip()]
+        if not verbatim:
+            with suppress(ArrowInvalid):  # a column mixes words and numbers
+                return _read_json_lines(content), []
+        lines = enumerate(content.splitlines(), start=1)
+        data = [_parse_json(line, number, options) for number, line in lines if line.strip()]
 
     remarks = []
     if isinstance(data, dict):  # the table may be one entry beside metadata
@@ -52,9 +56,9 @@ def read_json_table(content: bytes) -> tuple[pd.DataFrame, list[str]]:
     return pd.json_normalize(data), remarks
 
 
-def _parse_json(text: bytes, first_line: int) -> Any:
+def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
     try:
-        return json.loads(text)
+        return json.loads(text, **options)
     except json.JSONDecodeError as error:
         error_type = _SeveralValues if error.msg == "Extra data" else ValueError
         position = f"line {first_line + error.lineno - 1}, column {error.colno}"

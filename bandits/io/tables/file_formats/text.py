@@ -6,6 +6,7 @@ import csv
 import io
 import re
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -78,7 +79,7 @@ def detect_layout(content: bytes, *, former: bool = False) -> Layout:
         return detect_layout(b"sep=\t\n" + content.replace(b"::", b"\t"))
 
     quote = _detect_quote(sample)
-    separator = hint[1].decode() if hint else _detect_separator(lines, quote)
+    separator = hint[1].decode() if hint else detect_separator(lines, quote)
     rows, ends = _split_rows(lines, separator, quote)
     if _are_quoted(rows):
         unquoted = _unquote_lines(content)
@@ -99,12 +100,14 @@ class ParsedText(NamedTuple):
         head: The header.
         separator: The column separator.
         read_as_text: Reads the column of a given number again, as text; None if the file has no data.
+        read_verbatim: Reads all columns again, as texts with their spaces; None if the file has no data.
     """
 
     frame: pd.DataFrame
     head: Head
     separator: str
     read_as_text: Callable[[int], pd.Series] | None
+    read_verbatim: Callable[[], pd.DataFrame] | None
 
 
 def parse_text(content: bytes, decimal: str | None, *, former: bool = False) -> ParsedText:
@@ -122,7 +125,7 @@ def parse_text(content: bytes, decimal: str | None, *, former: bool = False) -> 
     data_offset = len("".join(lines[:lines_above]).encode())
     width = max(len(head.names), *(len(row) for row in rows[head.first :]), 0) + 1
     if not re.compile(rb"\S").search(content, data_offset):
-        return ParsedText(pd.DataFrame(columns=range(len(head.names))), head, separator, None)
+        return ParsedText(pd.DataFrame(columns=range(len(head.names))), head, separator, None, None)
     check_size(len(content), content.count(b"\n") * (width - 1))
 
     read = partial(_read_csv, content, data_offset, separator, quote, width)
@@ -143,7 +146,17 @@ def parse_text(content: bytes, decimal: str | None, *, former: bool = False) -> 
         with read(dtype={c: str}, chunksize=CHUNK // width + 1, low_memory=False) as parts:
             return pd.concat([part[c] for part in parts], ignore_index=True)
 
-    return ParsedText(frame, head, separator, read_as_text)
+    def read_verbatim() -> Any:
+        texts = read(dtype=str)
+        if head.named and f"{separator} " in lines[ends[head.top] - 1]:  # the space belongs to the separator
+            return texts
+        with suppress(ValueError):  # after a space, a quotation mark would not open a cell
+            spaced = read(dtype=str, skipinitialspace=False)
+            if spaced.fillna("").map(str.strip).equals(texts.fillna("").map(str.strip)):
+                return spaced
+        return texts
+
+    return ParsedText(frame, head, separator, read_as_text, read_verbatim)
 
 
 def _read_csv(content: bytes, data_offset: int, separator: str, quote: str, width: int, **options: Any) -> Any:
@@ -158,10 +171,9 @@ def _read_csv(content: bytes, data_offset: int, separator: str, quote: str, widt
         names=list(range(width)),
         index_col=False,
         quotechar=quote,
-        skipinitialspace=True,
         keep_default_na=False,
         na_values=[""],
-        **options,
+        **{"skipinitialspace": True} | options,
     )
 
 
@@ -178,7 +190,7 @@ def split_text_rows(content: bytes) -> tuple[list[tuple[int, list[str]]], str]:
 
     sample = [line for line in lines[:SAMPLE_ROWS] if not line.startswith("#")] or lines[:SAMPLE_ROWS]
     quote = _detect_quote("".join(sample))
-    separator = hint[1].decode() if hint else _detect_separator(sample, quote)
+    separator = hint[1].decode() if hint else detect_separator(sample, quote)
     rows, ends = _split_rows(lines, separator, quote)
     if rows and rows[-1] and "\n" in rows[-1][-1].rstrip() and lines[-1].count(quote) == 0:
         raise ValueError(OPEN_QUOTE_MESSAGE)
@@ -200,7 +212,7 @@ def _detect_quote(sample: str) -> str:
     return "'" if sample.lstrip().startswith("'") and '"' not in sample else '"'
 
 
-def _detect_separator(lines: Sequence[str], quote: str) -> str:
+def detect_separator(lines: Sequence[str], quote: str) -> str:
     """Detect the separator, which splits the most lines into the same number of cells."""
 
     def measure_agreement(separator: str) -> float:
@@ -243,7 +255,7 @@ def _has_double_colons(lines: Sequence[str]) -> bool:
 def _are_quoted(rows: Sequence[Sequence[str]]) -> bool:
     """Return whether most rows are a single quoted cell that holds a whole delimited row."""
     cells = [row[0] for row in rows if len(row) == 1]
-    separator = _detect_separator(cells, '"')
+    separator = detect_separator(cells, '"')
     return len(cells) > len(rows) / 2 and all(separator in cell for cell in cells)
 
 

@@ -32,7 +32,7 @@ _NEEDS = {  # peft would silently train these as other methods
 class Tuner:
     """A fine-tuning method. Override any of the three methods; keyword-only parameters of ``__init__`` are options.
 
-    The trial owns the data, the batches, the schedule, the classification head and the evaluation.
+    The trial owns the data, the batches, the schedule, the head and the evaluation.
 
     Attributes:
         lr: In the class, the middle of the learning rates that are tried. During training, the rate of this step.
@@ -66,6 +66,19 @@ class Tuner:
             weight.grad = None
         loss().backward()
         self.optimiser.step()
+
+    def log(self, metric: str, value: Tensor | float) -> None:
+        """Log a number, or the mean of a tensor, at the present step; in `adapt`, at step 0. Tables show the last."""
+        import torch
+
+        number = float(torch.as_tensor(value, dtype=torch.float64).detach().mean())
+        get_logged(self)[getattr(self, "t", 0), metric] = number
+
+
+def get_logged(tuner: Tuner) -> dict[tuple[int, str], float]:
+    """Return the values of `Tuner.log`, by step and metric. The key cannot be one of the user's attributes."""
+    logged: dict[tuple[int, str], float] = vars(tuner).setdefault("logged values", {})
+    return logged
 
 
 def register_tuner(tuner: T) -> T:
@@ -103,7 +116,7 @@ def linear_layers(model: Any) -> dict[str, Any]:
 
 
 class Probe(Tuner):
-    """Linear probe: logistic regression on frozen features, fitted to convergence.
+    """Linear probe: logistic or ridge regression on frozen features, fitted to convergence.
 
     Args:
         c: Inverse weight of the ridge penalty, for centred features whose mean squared norm is 1.
@@ -157,6 +170,8 @@ class Peft(Tuner):
 
         layers = linear_layers(model)
         layers = layers or {name: layer for name, layer in model.named_modules() if isinstance(layer, torch.nn.Conv2d)}
+        if "target_modules" not in options and options.get("layers_to_transform") is not None:
+            layers = _select_blocks(layers, options.pop("layers_to_transform"), options.pop("layers_pattern", None))
         fields = _list_fields(self.kind)
         prompt_task = "FEATURE_EXTRACTION" if "num_virtual_tokens" in fields else None
         seed = int(torch.randint(2**31, ()))  # peft's own seeds are the same in every replication
@@ -189,6 +204,16 @@ class Peft(Tuner):
         factors = [w if "lora_A" in name else w.T for name, w in named if "lora_A" in name or "lora_B" in name]
         gaps = [(factor @ factor.T - torch.eye(len(factor), device=factor.device)).norm() for factor in factors]
         return self.model.peft_config["default"].orth_reg_weight * sum(gaps) / len(gaps)
+
+
+def _select_blocks(layers: dict[str, Any], numbers: int | Sequence[int], pattern: Any) -> dict[str, Any]:
+    """Select the layers for ``layers_to_transform``, which peft ignores for targets that have their full names."""
+    wanted = {numbers} if isinstance(numbers, int) else set(numbers)
+    prefix = "|".join([pattern] if isinstance(pattern, str) else pattern or [r"\w+"])
+    blocks = {name: int(match[1]) for name in layers if (match := re.search(rf"\b(?:{prefix})\.(\d+)\.", name))}
+    if absent := wanted - set(blocks.values()):
+        raise BadParameter(f"layers_to_transform has {min(absent)}, but the model has no such layer: count from 0")
+    return {name: layers[name] for name in blocks if blocks[name] in wanted} if wanted else layers
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)

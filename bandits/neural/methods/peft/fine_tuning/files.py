@@ -31,16 +31,18 @@ def save_results(training: FineTuning, folder: Path, part: str, most_rows: int) 
     task = training.task
     tuner = training.tuner
     save_tensors(
-        task.make_inputs(training.held_out[part][:most_rows], torch.device("cpu")), folder / "test.safetensors"
+        task.make_inputs(training.select_rows(part, most_rows), torch.device("cpu")), folder / "test.safetensors"
     )
+    if task.n_outputs:
+        save_tensors(training.export_head(), folder / "head.safetensors")
     if task.classes:
-        save_tensors(training.head.state_dict(), folder / "head.safetensors")
         (folder / "classes.json").write_text(json.dumps(list(task.classes)), encoding="utf-8")
     is_own_base = bool(task.source.model) and not task.source.layers
     if is_own_base and not tuner.weights:
         return
 
-    expected = training.evaluate(part, _CHECKED_ROWS)["loss"]
+    checked_rows = training.held_out[part][:_CHECKED_ROWS]
+    expected = training.evaluate(checked_rows)["loss"]
     trained = {name: weight for name, weight in tuner.model.named_parameters() if weight.requires_grad}
     tuner.optimiser = None  # makes room for the second model
     tuner.model.zero_grad()
@@ -65,7 +67,7 @@ def save_results(training: FineTuning, folder: Path, part: str, most_rows: int) 
 
     def reloads_alike(save: Callable[[], Any]) -> bool:
         with suppress(Exception), silence_libraries(), warnings.catch_warnings(action="ignore"):  # not every form fits
-            loss = training.evaluate(part, _CHECKED_ROWS, save().to(training.device))["loss"]
+            loss = training.evaluate(checked_rows, save().to(training.device))["loss"]
             if not math.isfinite(expected) or math.isclose(loss, expected, rel_tol=_TOLERANCE, abs_tol=_TOLERANCE):
                 return True
         for name in ("adapter", "model"):

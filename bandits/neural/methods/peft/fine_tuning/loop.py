@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import tempfile
 import time
+import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from typing import Any
@@ -12,7 +13,7 @@ from typing import Any
 import numpy as np
 import torch
 from torch import Tensor, nn
-from torch.nn.functional import cross_entropy
+from torch.nn.functional import cross_entropy, mse_loss
 
 from bandits.errors import BadParameter
 from bandits.neural.batch import Batch
@@ -21,12 +22,14 @@ from bandits.neural.training.loop import rate_at
 from bandits.neural.trials import checkpoints
 
 from ..tuners import Frozen, Peft, Probe, Tuner
-from .tasks import IGNORED, Task
+from .answers import IGNORED
+from .heads import fit_head
+from .metrics import score_predictions
+from .task import Task
 
 _SCHEDULE = {"rate": 1.0, "rises": 0.1, "falls": 0.5}  # shares of the steps for the warm-up and the linear decay
 _CURVE_POINTS = 5
 _CURVE_ROWS = 128  # of the validation part
-_PROBE_ITERATIONS = 2000  # of L-BFGS, which stops earlier at its tolerance
 _CHUNK_ENTRIES = 2**20
 _CHECKPOINT_SPACING = 20  # times the duration of writing a checkpoint
 
@@ -39,8 +42,9 @@ class FineTuning:
         model: The frozen base, on its device.
         task: The data.
         seed: Seed of the head, the batches, the dropout and the method's own random numbers.
-        lr, head_lr: The largest learning rates of the method and of the classification head.
+        lr, head_lr: The largest learning rates of the method and of the head.
         steps, batch_size: Number and rows of the batches.
+        weight_decay: The decay of the head's optimiser and of the method's; 0 leaves a method's own decay.
 
     Attributes:
         trainable: Number of weights that are trained, with those of the head.
@@ -48,12 +52,22 @@ class FineTuning:
     """
 
     def __init__(
-        self, tuner: Tuner, model: Any, task: Task, seed: int, *, lr: float, head_lr: float, steps: int, batch_size: int
+        self,
+        tuner: Tuner,
+        model: Any,
+        task: Task,
+        seed: int,
+        *,
+        lr: float,
+        head_lr: float,
+        steps: int,
+        batch_size: int,
+        weight_decay: float = 0.0,
     ) -> None:
-        if isinstance(tuner, Probe) and not task.classes:
+        if isinstance(tuner, Probe) and not task.n_outputs:
             raise UnsuitableMethod("a language model gets no new head; --agents +frozen adds the model as it is")
-        if isinstance(tuner, Frozen) and task.classes:
-            raise UnsuitableMethod("classification needs a trained head; the probe trains nothing else")
+        if isinstance(tuner, Frozen) and task.n_outputs:
+            raise UnsuitableMethod("this task needs a trained head; the probe trains nothing else")
         self.tuner = tuner
         self.task = task
         self.device = model.device
@@ -68,20 +82,28 @@ class FineTuning:
         self.dropout_seeds = torch.randint(2**62, (steps,), generator=draws).tolist()
         self.held_out = {part: rows[torch.randperm(len(rows), generator=draws)] for part, rows in task.parts.items()}
 
+        self._centre = 0.0  # the head learns standardised scores
+        self._spread = 1.0
+        if task.is_regression:
+            self._centre = float(task.y[rows].mean())
+            self._spread = float(task.y[rows].std(correction=0)) or 1.0
+
         self.head: nn.Module = nn.Identity()
-        if task.classes:  # at random: a head of zeros would give the method no gradient in the first step
+        if task.n_outputs:  # at random: a head of zeros would give the method no gradient in the first step
             width = task.apply(model, task.make_inputs(rows[:1], self.device)).shape[-1]
             with _seeded(int(torch.randint(2**62, (), generator=draws)), self.device):
-                self.head = nn.Linear(width, len(task.classes)).to(self.device)
+                self.head = nn.Linear(width, task.n_outputs).to(self.device)
 
         tuner.lr, tuner.steps = lr, steps
         self._adapt(model)
         self.trainable = sum(weight.numel() for weight in (*tuner.weights, *self.head.parameters()))
         self._head_optimiser = None
-        if task.classes:
+        if task.n_outputs:
             self._head_optimiser = torch.optim.AdamW(self.head.parameters(), head_lr, weight_decay=0, fused=True)
         self._optimisers = [optimiser for optimiser in (tuner.optimiser, self._head_optimiser) if optimiser]
         self._top_rates = [[group["lr"] for group in optimiser.param_groups] for optimiser in self._optimisers]
+        if weight_decay:
+            self._set_weight_decay(weight_decay)
 
     def _adapt(self, model: Any) -> None:
         tuner = self.tuner
@@ -101,15 +123,34 @@ class FineTuning:
             if hasattr(layer, "running_mean") and not any(weight.requires_grad for weight in layer.parameters()):
                 layer.eval()
 
-    def train(self, batch: Batch, *, with_curves: bool) -> int:
-        """Train, from the batch's checkpoint if it has one. Return the number of weights that have changed."""
+    def _set_weight_decay(self, weight_decay: float) -> None:
+        groups = [group for optimiser in self._optimisers for group in optimiser.param_groups]
+        lacks_optimiser = self.tuner.weights and not self.tuner.optimiser
+        if lacks_optimiser or not all("weight_decay" in group for group in groups):
+            raise BadParameter("its optimiser has no weight_decay: leave out that parameter, or add it to the groups")
+        for group in groups:
+            group["weight_decay"] = weight_decay
+
+    def check_gradients(self) -> None:
+        """Refuse a method that learns by the usual step, but whose weights do not reach the model's output."""
+        inputs = self.task.make_inputs(self.batches[0], self.device)
+        if self._has_usual_step and not self.task.apply(self.tuner.model, inputs).requires_grad:
+            raise BadParameter("the model's output does not depend on the method's weights, so only a head would learn")
+
+    def train(self, batch: Batch, *, with_curves: bool, refit: bool = False) -> int:
+        """Train, from the batch's checkpoint if it has one. Return the number of weights that have changed.
+
+        With ``refit``, the head is then fitted like the probe's, on the adapted features.
+        """
         if isinstance(self.tuner, Probe):
-            self._fit_probe(self.tuner.c)
+            self._fit_head(self.tuner.c)
         if not self.tuner.weights:
             return self.trainable
 
         steps = len(self.batches)
         curve_steps = {math.ceil(steps * k / _CURVE_POINTS) for k in range(_CURVE_POINTS + 1)} if with_curves else ()
+        first_outputs = self._compute_outputs(self.batches[0][:1])
+        plain_state = self._list_plain_state()
         with tempfile.TemporaryFile() as initial:  # a copy in memory would distort the comparison of memory
             weights = list(self.tuner.weights)
             for chunk in _iter_chunks(weights):
@@ -120,15 +161,21 @@ class FineTuning:
                 if t:
                     losses += self.step(t)
                 if t in curve_steps:
-                    batch.log(t, "validation_loss", self.evaluate("validation", _CURVE_ROWS)["loss"])
+                    if len(rows := self.select_rows("validation", _CURVE_ROWS)):
+                        batch.log(t, "validation_loss", self.evaluate(rows)["loss"])
                     if losses:
-                        batch.log(t, "training_loss", torch.stack(losses).double().mean())
+                        batch.log(t, "training_loss", torch.stack(losses).double().mean() * self._spread**2)
                     losses = []
-                if 0 < t < steps and time.monotonic() >= due_at and self._has_known_state:
+                if 0 < t < steps and time.monotonic() >= due_at and self._has_known_state(plain_state):
                     due_at = self._save_checkpoint(batch, t, losses)
 
             initial.seek(0)
             changed = sum(int(np.count_nonzero(np.load(initial) != chunk)) for chunk in _iter_chunks(weights))
+
+        if torch.equal(first_outputs, self._compute_outputs(self.batches[0][:1])):
+            warnings.warn("the training has not changed the model's output: at most a head has learnt", stacklevel=1)
+        if refit and self.task.n_outputs:
+            self._fit_head(Probe().c)
         return changed + sum(weight.numel() for weight in self.head.parameters())
 
     def step(self, t: int) -> list[Tensor]:
@@ -148,7 +195,7 @@ class FineTuning:
             counting = self._count_activations() if t == 1 and not losses else nullcontext()
             with counting, _seeded(self.dropout_seeds[t - 1], self.device):
                 output = self.task.apply(tuner.model, inputs)
-                loss = _compute_cross_entropy(self.head(output), inputs["targets"])
+                loss = self._compute_loss(self.head(output), inputs["targets"])
             losses.append(loss.detach())
             if self._head_optimiser:
                 features.append(output.detach())
@@ -157,28 +204,47 @@ class FineTuning:
         tuner.step(compute_loss)
         if self._head_optimiser and features:  # the same rule under every method, also one without gradients
             self._head_optimiser.zero_grad()
-            _compute_cross_entropy(self.head(features[0]), inputs["targets"]).backward()
+            self._compute_loss(self.head(features[0]), inputs["targets"]).backward()
             self._head_optimiser.step()
         return losses[:1]
 
-    @torch.no_grad()
-    def evaluate(self, part: str, most_rows: int, model: Any = None) -> dict[str, float]:
-        """Return loss and accuracy on this seed's rows of a part, as means over all targets and not over batches."""
-        model = self.tuner.model if model is None else model
-        modes = {layer: layer.training for layer in model.modules()}
-        model.eval()
-        loss = hits = count = 0.0
-        for rows in self.held_out[part][:most_rows].split(self.batch_size):
-            inputs = self.task.make_inputs(rows, self.device)
-            logits = self.head(self.task.apply(model, inputs))
-            loss += float(_compute_cross_entropy(logits, inputs["targets"], "sum"))
-            hits += int((logits.argmax(-1) == inputs["targets"]).sum())
-            count += int((inputs["targets"] != IGNORED).sum())
-        for layer, is_training in modes.items():
-            layer.train(is_training)
+    def _compute_loss(self, outputs: Tensor, targets: Tensor, reduction: str = "mean") -> Any:
+        """Return the cross-entropy, or the squared error of standardised scores."""
+        if self.task.is_regression:
+            return mse_loss(outputs[:, 0], (targets - self._centre) / self._spread, reduction=reduction)
+        return cross_entropy(outputs.flatten(0, -2), targets.flatten(), ignore_index=IGNORED, reduction=reduction)
 
+    def select_rows(self, part: str, most_rows: int) -> Tensor:
+        """Return this seed's sample of a part; or all rows of a given test split, by length to pad less."""
+        if part != "test" or not self.task.division.is_given:
+            return self.held_out[part][:most_rows]
+        rows = self.task.parts[part]
+        return rows if self.task.tokenizer is None else rows[(self.task.x[rows] >= 0).sum(1).argsort(stable=True)]
+
+    def evaluate(self, rows: Tensor, model: Any = None) -> dict[str, float]:
+        """Return the metrics of some rows, over all targets and not over batches. Scores have the user's units."""
+        loss = hits = count = 0.0
+        predictions = []
+        with _evaluating(self.tuner.model if model is None else model) as evaluated:
+            for some in rows.split(self.batch_size):
+                inputs = self.task.make_inputs(some, self.device)
+                outputs = self.head(self.task.apply(evaluated, inputs))
+                loss += float(self._compute_loss(outputs, inputs["targets"], "sum"))
+                hits += int((outputs.argmax(-1) == inputs["targets"]).sum())
+                count += int((inputs["targets"] != IGNORED).sum())
+                if self.task.n_outputs:
+                    predictions.append(outputs.cpu())
+
+        scores = score_predictions(self.task, torch.cat(predictions), self.task.y[rows]) if predictions else {}
+        if self.task.is_regression:
+            return {"loss": loss / len(rows) * self._spread**2, **scores}
         accuracy = hits / count if math.isfinite(loss) else math.nan
-        return {"loss": loss / count, "accuracy" if self.task.classes else "token_accuracy": accuracy}
+        return {"loss": loss / count, "accuracy" if self.task.classes else "token_accuracy": accuracy, **scores}
+
+    def export_head(self) -> dict[str, Tensor]:
+        """Return the weights of the head, which predict scores in the user's units."""
+        weights = self.head.state_dict()
+        return {"weight": weights["weight"] * self._spread, "bias": weights["bias"] * self._spread + self._centre}
 
     def count_state_bytes(self) -> int:
         """Count the bytes of the model, the gradients, and all tensors of the method and its optimiser."""
@@ -196,34 +262,41 @@ class FineTuning:
         with torch.autograd.graph.saved_tensors_hooks(pack, lambda tensor: tensor):
             yield
 
-    def _fit_probe(self, c: float) -> None:
-        """Fit the head to convergence, on the rows that other methods see. A few steps of Adam would be far worse."""
-        rows = self.batches.unique()
-        with torch.no_grad():
+    def _compute_outputs(self, rows: Tensor) -> Tensor:
+        """Return the model's features or logits on the CPU, without dropout, and leave the generators as they are."""
+        with _seeded(0, self.device), _evaluating(self.tuner.model) as model:
             inputs = (self.task.make_inputs(some, self.device) for some in rows.split(self.batch_size))
-            features = torch.cat([self.task.apply(self.tuner.model.eval(), some).cpu() for some in inputs]).double()
-        centre = features.mean(0)
-        scale = (features - centre).square().sum(1).mean().sqrt().clamp(min=1e-12)
-        features = (features - centre) / scale
+            return torch.cat([self.task.apply(model, some).cpu() for some in inputs])
 
-        weight = features.new_zeros(len(self.task.classes), features.shape[1], requires_grad=True)
-        bias = features.new_zeros(len(weight), requires_grad=True)
-        optimiser: Any = torch.optim.LBFGS([weight, bias], max_iter=_PROBE_ITERATIONS, line_search_fn="strong_wolfe")
-
-        def compute_loss() -> Any:
-            optimiser.zero_grad()
-            loss: Any = cross_entropy(features @ weight.T + bias, self.task.y[rows], reduction="sum")
-            loss += weight.square().sum() / (2 * c)
-            loss.backward()
-            return loss
-
-        optimiser.step(compute_loss)
-        self.head.load_state_dict({"weight": weight / scale, "bias": bias - weight @ centre / scale})
+    def _fit_head(self, c: float) -> None:
+        """Fit the head to convergence, on the rows of the batches. A few steps of Adam would be far worse."""
+        rows = self.batches.unique()
+        targets = self.task.y[rows]
+        if self.task.is_regression:
+            targets = (targets - self._centre) / self._spread
+        self.head.load_state_dict(fit_head(self._compute_outputs(rows), targets, self.task.n_outputs, c))
 
     @property
-    def _has_known_state(self) -> bool:
-        """Whether weights, buffers and optimisers are all state. A method's own `step` may keep masks or hooks."""
-        return type(self.tuner).step in (Tuner.step, Peft.step) and getattr(self.tuner, "kind", "") != "adalora"
+    def _has_usual_step(self) -> bool:
+        return type(self.tuner).step in (Tuner.step, Peft.step)
+
+    def _has_known_state(self, first_plain_state: list[Any]) -> bool:
+        """Return whether weights, buffers and ``state_dict`` are all state, so that a checkpoint would be complete.
+
+        A method's own step, optimiser or layers may keep masks, projections or counters elsewhere.
+        """
+        optimiser = self.tuner.optimiser
+        has_hooks = any(value for name, value in vars(optimiser).items() if name.endswith("hooks") or name == "step")
+        is_plain = type(optimiser).__module__.startswith("torch.optim.") and not has_hooks
+        is_usual = self._has_usual_step and getattr(self.tuner, "kind", "") != "adalora"
+        return is_usual and is_plain and self._list_plain_state() == first_plain_state
+
+    def _list_plain_state(self) -> list[Any]:
+        """Return the numbers in the attributes of the method and its layers, and the versions of plain tensors."""
+        owners = [self.tuner, *self.tuner.model.modules()]
+        values = [value for owner in owners for name, value in vars(owner).items() if name not in ("t", "lr")]
+        numbers = [value for value in values if isinstance(value, int | float)]
+        return [*numbers, *((id(value), value._version) for value in values if isinstance(value, Tensor))]
 
     def _list_state(self) -> list[Tensor]:
         return [*self.tuner.weights, *self.tuner.model.buffers(), *self.head.parameters()]
@@ -263,8 +336,14 @@ def _seeded(seed: int, device: torch.device) -> Iterator[None]:
         yield
 
 
-def _compute_cross_entropy(logits: Tensor, targets: Tensor, reduction: str = "mean") -> Any:
-    return cross_entropy(logits.flatten(0, -2), targets.flatten(), ignore_index=IGNORED, reduction=reduction)
+@contextmanager
+def _evaluating(model: Any) -> Iterator[Any]:
+    """Switch off gradients and dropout for a block, and then restore the mode of each layer."""
+    modes = {layer: layer.training for layer in model.modules()}
+    with torch.no_grad():
+        yield model.eval()
+    for layer, is_training in modes.items():
+        layer.train(is_training)
 
 
 def _iter_chunks(weights: list[Tensor]) -> Iterator[Any]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,7 +18,7 @@ class Source:
     model: str
     weights: str
     layers: int
-    text: str
+    text: str | tuple[str, ...]
     text_digest: str
     images: str
     images_digest: str
@@ -25,6 +26,19 @@ class Source:
     size: int
     text_column: str
     label_column: str
+    pair_column: str = ""
+    objective: str = ""
+    crops_images: bool = False  # as the trial's version 1 does
+
+    @property
+    def text_locations(self) -> tuple[str, ...]:
+        """The files or folders of ``text``."""
+        return (self.text,) if isinstance(self.text, str) else self.text
+
+    @property
+    def names_columns(self) -> bool:
+        """Whether the user has named a column."""
+        return (self.text_column, self.label_column, self.pair_column) != ("text", "label", "")
 
 
 def list_files(location: Path) -> list[Path]:
@@ -35,8 +49,11 @@ def list_files(location: Path) -> list[Path]:
     return [path for path in paths if path.is_file() and not any(map(is_hidden, path.relative_to(location).parts))]
 
 
-def hash_files(option: str, location: str) -> str:
-    """Hash the content of a file, or the names and contents of a folder's files. ``option`` is for the message."""
+def hash_files(option: str, location: str | Sequence[str]) -> str:
+    """Hash the content of a file, or the names and contents of several files. ``option`` is for the message."""
+    if not isinstance(location, str):
+        named_digests = [(Path(path).name, hash_files(option, path)) for path in location]
+        return hashlib.sha256(repr(sorted(named_digests)).encode()).hexdigest()[:16]
     if not Path(location).exists():
         raise BadParameter(f"{option}: there is no file or folder {location}")
 

@@ -1,0 +1,123 @@
+"""Tokens of prompts with completions, of instructions and of chats. Only the answers count in the loss."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from bandits.errors import BadParameter, in_one_line
+
+from .examples import Example
+
+IGNORED = -100  # a target that does not count
+_ROLES = {"human": "user", "gpt": "assistant"}  # of ShareGPT
+_PLAIN_TEMPLATE = (  # for a tokeniser without a chat template
+    "{% for turn in messages %}{{ '' if loop.first else '\n\n' }}### {{ turn.role | capitalize }}:\n{{ turn.content }}"
+    "{{ (eos_token or '') if turn.role == 'assistant' else '' }}{% endfor %}"
+    "{{ '\n\n### Assistant:\n' if add_generation_prompt else '' }}"
+)
+
+Turns = list[dict[str, Any]]
+
+
+class Dialogue(NamedTuple):
+    """The tokens of a row.
+
+    Attributes:
+        prompt: All tokens before the last answer, without a start token.
+        targets: For each token of the prompt, that token if it belongs to an earlier answer, or else `IGNORED`.
+        answer: The last answer, with the tokens that end it.
+        start: The start token, if the row has one.
+    """
+
+    prompt: list[int]
+    targets: list[int]
+    answer: list[int]
+    start: list[int]
+
+    def fit(self, length: int) -> tuple[list[int], list[int]]:
+        """Return at most ``length`` inputs, and their targets. A long row keeps its prompt's end and answer's start."""
+        answer = self.answer[: length - min(len(self.prompt), length // 2)]
+        kept = slice(-(length + 1 - len(answer) - len(self.start)), None)
+        tokens = self.start + self.prompt[kept] + answer
+        targets = [IGNORED] * len(self.start) + self.targets[kept] + answer
+        return tokens[:-1], targets[1:]
+
+    def count_inputs(self) -> int:
+        """Return the number of inputs of the whole row."""
+        return len(self.start) + len(self.prompt) + len(self.answer) - 1
+
+
+def encode(tokenizer: Any, text: str) -> list[int]:
+    """Tokenise a text without adding special tokens."""
+    return list(tokenizer(text, add_special_tokens=False, verbose=False)["input_ids"])
+
+
+def encode_dialogue(example: Example, objective: str, tokenizer: Any) -> Dialogue:
+    """Tokenise a row: a completion without a template, and instructions and chats by the tokeniser's template."""
+    start = [token for token in tokenizer("")["input_ids"][:1] if token == tokenizer.bos_token_id]
+    if objective == "chat":
+        return _encode_chat(_read_turns(example.text), tokenizer, start)
+    if not isinstance(example.text, str) or not isinstance(example.target, str):
+        return _encode_chat(_read_turns(example.text) + _read_turns(example.target), tokenizer, start)
+
+    text = f"{example.text}\n\n{example.pair}" if example.pair else example.text
+    if objective == "instruction":
+        turns = [{"role": "user", "content": text}, {"role": "assistant", "content": example.target}]
+        return _encode_chat(turns, tokenizer, start)
+
+    # SentencePiece would put a space before a completion that is tokenised alone.
+    prompt = encode(tokenizer, text)
+    whole = encode(tokenizer, text + example.target)
+    answer = whole[len(prompt) :] if whole[: len(prompt)] == prompt else encode(tokenizer, example.target)
+    end = [] if tokenizer.eos_token_id is None else [tokenizer.eos_token_id]
+    return Dialogue(prompt, [IGNORED] * len(prompt), answer + end, start)
+
+
+def _read_turns(cell: Any) -> Turns:
+    """Return the turns of a chat with the keys role and content."""
+    turns = []
+    for turn in [cell] if isinstance(cell, str) else cell:
+        fields = {name: value for name, value in turn.items() if value is not None} if isinstance(turn, Mapping) else {}
+        role = fields.pop("from", None) or fields.get("role")
+        content = fields.pop("value", fields.get("content"))
+        if not isinstance(role, str) or not isinstance(content, str):
+            expected = '{"role": "user", "content": "Hello"}'
+            raise BadParameter(f"text: expected turns such as {expected}, got {turn!r:.80}: write each turn like that")
+        turns.append(fields | {"role": _ROLES.get(role, role), "content": content})
+    return turns
+
+
+def _encode_chat(turns: Turns, tokenizer: Any, start: list[int]) -> Dialogue:
+    """Tokenise a chat up to its last answer. An answer is what follows the rendered prompt.
+
+    Most templates do not mark the answers themselves. An earlier answer counts unless the template rewrites it.
+    """
+    options = {"tokenize": False} | ({} if tokenizer.chat_template else {"chat_template": _PLAIN_TEMPLATE})
+
+    def render(stop: int, *, is_prompt: bool = False) -> list[int]:
+        try:
+            text = tokenizer.apply_chat_template(turns[:stop], add_generation_prompt=is_prompt, **options)
+        except Exception as error:  # a template can raise anything
+            raise BadParameter(f"text: the model's chat template refuses a row: {in_one_line(error, 200)}") from error
+        return ([] if tokenizer.chat_template else start) + encode(tokenizer, text)
+
+    answers = [k for k, turn in enumerate(turns) if k and turn["role"] == "assistant"]
+    if not answers:
+        return Dialogue([], [], [], [])
+    tokens = render(answers[-1] + 1)
+    targets = [IGNORED] * len(tokens)
+    for k in answers:
+        begin = _count_shared(render(k, is_prompt=True), tokens)
+        end = len(through := render(k + 1))
+        if tokens[:end] == through:
+            targets[begin:end] = tokens[begin:end]
+
+    first = int(tokens[0] == tokenizer.bos_token_id)
+    return Dialogue(tokens[first:begin], targets[first:begin], tokens[begin:], tokens[:first])
+
+
+def _count_shared(first: list[int], second: list[int]) -> int:
+    """Return the length of the common prefix."""
+    differences = (k for k, (a, b) in enumerate(zip(first, second, strict=False)) if a != b)
+    return next(differences, min(len(first), len(second)))

@@ -1,0 +1,166 @@
+"""The examples in the tables of a task, with their texts as they were written. Nothing here needs torch."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from bandits.errors import BadParameter
+from bandits.io.tables.cells import quote_cell
+from bandits.io.tables.columns import is_number
+from bandits.io.tables.files import read_verbatim_table
+from bandits.io.tables.table import Table, as_text
+from bandits.text.wording import count, join_first_names, join_names
+
+from .columns import Columns, choose_columns, has_column
+from .source import Source
+from .splits import SPLIT_NAMES
+
+_SPLIT_COLUMNS = ("split", "set", "subset", "partition")
+_UNLABELLED = "-1"  # the label of GLUE's test rows on the Hugging Face Hub
+
+
+class Example(NamedTuple):
+    """One row of a table.
+
+    Attributes:
+        split: The given split, or "".
+        text: A text, or the turns of a chat.
+        pair: The second text; None if there is none.
+        target: The name of a class, a score, an answer, or turns.
+        key: Equal for texts that differ only in their outer spaces.
+    """
+
+    split: str
+    text: Any
+    pair: str | None
+    target: Any
+    key: Any = None
+
+
+@dataclass
+class Examples:
+    """The examples of all splits.
+
+    Attributes:
+        columns: The task, and the columns that were read.
+        rows: The examples, in the order of the files.
+        classes: For classification, the names of the classes.
+        origins: The files, or the rows of a file, that make each split.
+        remarks: Lines on the columns and rows that were left out, and the reader's assumptions.
+    """
+
+    columns: Columns
+    rows: list[Example] = field(default_factory=list)
+    classes: list[str] = field(default_factory=list)
+    origins: dict[str, str] = field(default_factory=dict)
+    remarks: list[str] = field(default_factory=list)
+
+
+def read_examples(files: Mapping[str, Sequence[Path]], source: Source) -> Examples:
+    """Read the tables of each split. The first table decides the task.
+
+    Raises:
+        BadParameter: A table cannot be read, or lacks a column.
+    """
+    tables = [(split, *read_verbatim_table(str(file))) for split, paths in files.items() for file in paths]
+    first = tables[0][1]
+    examples = Examples(choose_columns(first, source))
+    read_columns = examples.columns.names
+    for split, table, cells in tables:
+        name = Path(table.name).name
+        examples.remarks += [f"{name}: {remark}" for remark in table.remarks]
+        if not split and (column := _find_split_column(table)):
+            read_columns.append(column)
+            marks = table.column(column).astype(str)
+            for mark in marks.dropna().unique():
+                is_marked = (marks == mark).to_numpy()
+                origin = f"{name} whose column {column} is {mark!r}"
+                _add_rows(
+                    examples, SPLIT_NAMES.get(mark.lower()), origin, table.rows(is_marked), cells[is_marked], source
+                )
+            if n_unmarked := marks.isna().sum():
+                examples.remarks.append(f"left out: {count(n_unmarked, 'row')} whose column {column} is empty")
+        else:
+            _add_rows(examples, split, name, table, cells, source)
+
+    if unread := [name for name in first.columns if name not in read_columns]:
+        examples.remarks.insert(0, f"columns that are not read: {join_first_names(unread, 'and')}")
+    return examples
+
+
+def _find_split_column(table: Table) -> str | None:
+    for name in (table.find(name) for name in _SPLIT_COLUMNS if has_column(table, name)):
+        if "train" in {SPLIT_NAMES.get(str(mark).lower()) for mark in table.column(name)}:
+            return name
+    return None
+
+
+def _add_rows(examples: Examples, split: str | None, origin: str, table: Table, cells: Any, source: Source) -> None:
+    """Add the rows of one file or split that have a text and a target."""
+    columns = examples.columns
+    if split is None or (split == "test" and not _has_targets(table, columns)):
+        reason = "they have no labels" if split else "that is none of train, validation and test"
+        examples.remarks.append(f"left out: the {count(len(table), 'row')} of {origin}, because {reason}")
+        return
+
+    has_head = columns.objective in ("classification", "regression")
+    needed = [table.find(name) for name in (columns.names if has_head else (columns.text, columns.target))]
+    is_whole = (table.frame if has_head else cells)[needed].notna().all(axis=1).to_numpy()
+    if n_empty := int((~is_whole).sum()):
+        examples.remarks.append(
+            f"left out: {count(n_empty, 'row')} of {origin} with an empty {join_names(needed, 'or')}"
+        )
+    table = table.rows(is_whole)
+    cells = cells[is_whole]
+
+    texts = cells[table.find(columns.text)].tolist()
+    pairs = [None] * len(table)
+    if columns.pair and has_column(table, columns.pair):
+        column = cells[table.find(columns.pair)]
+        pairs = column.where(column.notna(), None).tolist()
+    keys: list[Any] = [None] * len(table)
+    targets = cells[table.find(columns.target)].tolist()
+    if has_head:
+        if odd := [cell for cell in (*texts, *pairs) if not isinstance(cell, str | None)]:
+            raise BadParameter(f"{table.name}: expected a text in each row, got {odd[0]!r:.60}: join its parts")
+        keys = list(zip(table.as_written(columns.text), pairs, strict=True))
+        targets = _read_targets(examples, table, is_asked=bool(source.objective))
+
+    examples.rows += map(Example, [split] * len(table), texts, pairs, targets, keys)
+    examples.origins[split] = f"{examples.origins[split]} and {origin}" if split in examples.origins else origin
+
+
+def _has_targets(table: Table, columns: Columns) -> bool:
+    if not has_column(table, columns.target):
+        return False
+    return any(as_text(cell) != _UNLABELLED for cell in table.column(columns.target).dropna())
+
+
+def _read_targets(examples: Examples, table: Table, *, is_asked: bool) -> list[Any]:
+    """Return the scores, or the names of the classes. New classes are added to those of the examples."""
+    name = examples.columns.target
+    if examples.columns.objective == "regression":
+        return list(table.numbers(name, "scores"))
+
+    column = table.column(name)
+    if not is_asked and is_number(column) and (fractions := column[column.astype(float) % 1 != 0].tolist()):
+        raise BadParameter(
+            f"{table.name}: column '{name}' has fractions such as {fractions[0]:g}, expected classes. For scores, add "
+            '--set "*.objective=regression"; if they are classes, set that parameter to classification'
+        )
+    values, codes = table.choices(name, "label")
+    classes = [*map(as_text, values)]
+    examples.classes += [name for name in classes if name not in examples.classes]
+    return list(np.array(classes, object)[codes])
+
+
+def describe_classes(labels: Sequence[str]) -> str:
+    """Name the classes with the largest shares."""
+    shares = [f"{quote_cell(name)} ({100 * n / len(labels):.1f} %)" for name, n in Counter(labels).most_common()]
+    return f"{len(shares):,} classes: {join_first_names(shares, 'and')}"

@@ -1,0 +1,111 @@
+"""Image classification: a folder for each class, perhaps inside a folder for each split."""
+
+from __future__ import annotations
+
+import random
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import torch
+from PIL import Image, ImageOps
+
+from bandits.errors import BadParameter
+from bandits.neural.images import read_image
+from bandits.neural.pipelines.folder import from_transformers, guard_loading, read_settings
+from bandits.text.wording import count, join_first_names
+
+from .examples import describe_classes
+from .source import Source, list_files
+from .splits import SPLIT_NAMES, Row, divide_rows
+from .task import Task, hash_rows
+
+_SETTINGS = "preprocessor_config.json"
+
+Resizer = Callable[[Image.Image], Any]  # returns bytes (3, height, width)
+
+
+def read_images(source: Source, folder: Path) -> Task:
+    """Read the images of a task, for the model in a folder."""
+    if not (folder / _SETTINGS).is_file():
+        raise BadParameter(f"'{source.model}' has no {_SETTINGS}: give a model of images, such as ViT")
+    resize, normalisation = (_load_cropper if source.crops_images else _load_processor)(folder, source.size)
+
+    root = Path(source.images)
+    files = list_files(root) if root.is_dir() else []
+    paths = [file.relative_to(root).parts for file in files]
+    has_splits = any(SPLIT_NAMES.get(path[0].lower()) == "train" and len(path) > 2 for path in paths)
+    labelled = []
+    skipped = []
+    for file, path in zip(files, paths, strict=True):
+        split = SPLIT_NAMES.get(path[0].lower()) if has_splits else ""
+        if split is not None and len(path) > 1 + has_splits:
+            labelled.append((file, split, path[has_splits]))
+        else:
+            skipped.append("/".join(path))
+    random.Random(0).shuffle(labelled)
+
+    classes = sorted({name for _, _, name in labelled})
+    if len(classes) < 2 or len(SPLIT_NAMES.keys() & {name.lower() for name in classes}) > 1:
+        found = join_first_names(classes or ["none"], "and")
+        raise BadParameter(f"images: {root} needs a subfolder for each of at least two classes, and has {found}")
+
+    with tempfile.TemporaryFile() as backing:  # the images need not fit into memory
+        shape = resize(read_image(labelled[0][0], 3)).shape
+        pixels = np.memmap(backing, np.uint8, "w+", shape=(len(labelled), *shape))
+    for number, (file, _, _) in enumerate(labelled):
+        pixels[number] = resize(read_image(file, 3))
+    x = torch.from_numpy(pixels)
+    labels = [name for _, _, name in labelled]
+
+    contents = hash_rows(x)
+    rows = {k: Row(labelled[k][1], content, content, f"rows of '{labels[k]}'") for k, content in enumerate(contents)}
+    origins = {split: f"{file.relative_to(root).parts[0]}/" if split else root.name for file, split, _ in labelled}
+    division = divide_rows(rows, origins, [f"rows of '{name}'" for name in classes])
+    description = [f"classification of images of {shape[2]} x {shape[1]} pixels", describe_classes(labels)]
+    if skipped:
+        names = join_first_names(skipped, "and")
+        description.append(f"left out: {count(len(skipped), 'file')} outside the folders of the classes: {names}")
+    y = torch.from_numpy(np.searchsorted(classes, labels))
+    return Task(source, x, y, division, description, classes, processor=normalisation)
+
+
+def _load_processor(folder: Path, size: int) -> tuple[Resizer, dict[str, Any]]:
+    """Return the resizing and the normalisation of the model's own image processor. ``size`` scales its sizes."""
+    with guard_loading(f"the image processor in {folder}"):
+        processor = from_transformers("AutoImageProcessor", folder)
+
+    def process(image: Image.Image, **options: bool) -> Any:
+        return np.asarray(processor(image, **options)["pixel_values"][0])
+
+    black, white = (process(Image.new("RGB", (8, 8), colour)) for colour in ("black", "white"))
+    if size:
+        for name in ("size", "crop_size"):
+            sides = {key: side for key, side in dict(getattr(processor, name, None) or {}).items() if side}
+            if sides:
+                scaled = {key: round(side * size / min(black.shape[1:])) for key, side in sides.items()}
+                setattr(processor, name, type(getattr(processor, name))(**scaled))
+    shape = process(Image.new("RGB", (8, 8))).shape
+
+    def resize(image: Image.Image) -> Any:
+        pixels = process(image, do_rescale=False, do_normalize=False)
+        if pixels.shape != shape:  # the processor keeps the aspect ratio, but a batch needs one shape
+            pixels = process(image.resize((max(image.size),) * 2), do_rescale=False, do_normalize=False)
+        return pixels.round().clip(0, 255)
+
+    low, high = (pixels[:, pixels.shape[1] // 2, pixels.shape[2] // 2] for pixels in (black, white))
+    return resize, {"image_mean": (low / (low - high)).tolist(), "image_std": (1 / (high - low)).tolist()}
+
+
+def _load_cropper(folder: Path, size: int) -> tuple[Resizer, dict[str, Any]]:
+    """Return the resizing and the normalisation of the trial's version 1, which cuts out the middle square."""
+    settings = {"image_mean": 0.0, "image_std": 1.0} | read_settings(folder / _SETTINGS)
+    native: Any = settings.get("crop_size") or settings.get("size") or 224
+    size = size or (min(filter(None, native.values())) if isinstance(native, dict) else native)
+
+    def resize(image: Image.Image) -> Any:
+        return np.asarray(ImageOps.fit(image, (size, size), Image.Resampling.BICUBIC)).transpose(2, 0, 1)
+
+    return resize, settings

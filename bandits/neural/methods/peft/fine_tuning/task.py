@@ -1,0 +1,140 @@
+"""A task for the training loop: rows as tensors, their splits, and the way in which the model reads them."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+import torch
+from torch import Tensor
+
+from bandits.errors import BadParameter
+from bandits.neural.pipelines.encoder import INDEX
+from bandits.neural.pipelines.folder import POOLER, from_transformers, guard_loading, locate
+
+from ...language.encoders import PADDING, small_transformer
+from .source import Source
+from .splits import Division
+
+
+@dataclass(frozen=True)
+class Task:
+    """The rows of a task, on the CPU.
+
+    Attributes:
+        source: The model and the data.
+        x: Tokens (N, length) with `PADDING`, or images (N, 3, height, width) as bytes.
+        y: Labels (N,), scores (N,) as floats, or next tokens (N, length) with `IGNORED`.
+        division: The splits.
+        description: Lines that say what was read, dropped and cut.
+        classes: Names of the classes; empty for regression and language modelling.
+        tokenizer: None for images.
+        segments: For sentence pairs, the ``token_type_ids`` (N, length) of a model that has them.
+        processor: For images, the ``image_mean`` and ``image_std`` with which the model normalises.
+    """
+
+    source: Source
+    x: Tensor
+    y: Tensor
+    division: Division
+    description: Sequence[str]
+    classes: Sequence[str] = ()
+    tokenizer: Any = None
+    segments: Tensor | None = None
+    processor: dict[str, Any] = field(default_factory=dict)
+
+    @property
+    def parts(self) -> dict[str, Tensor]:
+        """The rows for training, validation and the test."""
+        return {part: torch.tensor(rows, dtype=torch.int64) for part, rows in self.division.parts.items()}
+
+    @property
+    def is_regression(self) -> bool:
+        """Whether the targets are scores."""
+        return self.y.is_floating_point()
+
+    @property
+    def n_outputs(self) -> int:
+        """Outputs of the head; 0 for language modelling, which needs no head."""
+        return 1 if self.is_regression else len(self.classes)
+
+    def prepare_for(self, split: str) -> Task:
+        """Return the task of a trial that is evaluated on a split. A reported trial trains on all training rows."""
+        if split == "validation" or not self.division.borrows_validation:
+            return self
+        parts = self.division.parts
+        parts = {**parts, "train": sorted(parts["train"] + parts["validation"]), "validation": []}
+        return replace(self, division=replace(self.division, parts=parts))
+
+    def load_model(self, folder: str | Path = "", layers: int = 0) -> Any:
+        """Load the frozen base, or the model in a folder. Every training has its own: PiSSA writes into the base."""
+        if not (folder or self.source.model):
+            with torch.random.fork_rng([]):
+                torch.default_generator.manual_seed(0)
+                return small_transformer(len(self.tokenizer), self.source.length).requires_grad_(False)
+
+        layers = layers or (0 if folder else self.source.layers)
+        options: dict[str, Any] = {"dtype": torch.float32}  # small steps are lost in the rounding of bfloat16
+        if layers:
+            options["num_hidden_layers"] = layers
+        with guard_loading(f"the model at '{folder or self.source.model}'"):
+            kind = "AutoModel" if self.n_outputs else "AutoModelForCausalLM"
+            model = from_transformers(kind, folder or locate(self.source.model, INDEX), unused=POOLER, **options)
+        if self.tokenizer is None and hasattr(model.config, "mask_ratio"):  # a masked autoencoder would hide patches
+            model.config.mask_ratio = 0.0
+        return model.eval().requires_grad_(False)
+
+    def make_inputs(self, rows: Tensor, device: torch.device) -> dict[str, Tensor]:
+        """Return the arguments of the model for some rows, and their ``targets``."""
+        x, y = self.x[rows], self.y[rows]
+        if self.tokenizer is None:
+            mean, sd = (torch.tensor(self.processor[name]).reshape(-1, 1, 1) for name in ("image_mean", "image_std"))
+            return {"pixel_values": ((x / 255 - mean) / sd).to(device), "targets": y.to(device)}
+
+        width = int((x != PADDING).sum(1).max())
+        x = x[:, :width]
+        inputs = {"input_ids": x.clamp(min=0), "attention_mask": (x != PADDING).long()}  # GPT-2 has no pad token
+        if self.segments is not None:
+            inputs["token_type_ids"] = self.segments[rows, :width]
+        inputs["targets"] = y if self.n_outputs else y[:, :width]
+        return {name: tensor.to(device) for name, tensor in inputs.items()}
+
+    def apply(self, model: Any, inputs: dict[str, Tensor]) -> Any:
+        """Return mean-pooled features (n, d) for the head, or the logits (n, length, tokens) of a language model."""
+        arguments: dict[str, Any] = {name: tensor for name, tensor in inputs.items() if name != "targets"}
+        if self.tokenizer is None:
+            hidden = model(**arguments).last_hidden_state
+            return hidden.mean((2, 3)) if hidden.ndim == 4 else hidden.mean(1)
+
+        if hasattr(getattr(model, "config", None), "use_cache"):
+            arguments["use_cache"] = False
+        output = model(**arguments)
+        values = output.last_hidden_state if self.n_outputs else output.logits
+        mask = inputs["attention_mask"]
+        if values.shape[1] > mask.shape[1]:  # prompt tuning has put its own tokens in front
+            values = values[:, -mask.shape[1] :]
+        return (values * mask[..., None]).sum(1) / mask.sum(1, keepdim=True) if self.n_outputs else values
+
+    def check_causal(self, model: Any) -> None:
+        """Refuse a language model whose first prediction depends on later tokens, whatever the name of its class."""
+        inputs = self.make_inputs(torch.tensor([int((self.x != PADDING).sum(1).argmax())]), model.device)
+        probe = torch.zeros(inputs["input_ids"].shape[1], 1, requires_grad=True)
+
+        def perturb(layer: Any, arguments: Any, embeddings: Tensor) -> Tensor:
+            return embeddings + probe * torch.arange(embeddings.shape[-1])
+
+        with model.get_input_embeddings().register_forward_hook(perturb):
+            first_logits = self.apply(model, inputs)[0, 0]
+        if torch.autograd.grad(first_logits.square().sum(), probe)[0][1:].any():
+            raise BadParameter(
+                f"'{self.source.model}' sees the tokens that it is to predict, so its loss would be too low: give a "
+                "causal model like GPT-2"
+            )
+
+
+def hash_rows(x: Tensor) -> list[bytes]:
+    """Return a digest of each row."""
+    return [hashlib.sha256(row.tobytes()).digest() for row in x.numpy()]

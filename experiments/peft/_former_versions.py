@@ -1,0 +1,28 @@
+"""Former versions of the fine-tuning trials, for stored runs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from bandits import former_version
+
+from .fine_tune import FineTune
+
+if TYPE_CHECKING:
+    from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
+
+
+@former_version(1, last_release="0.10.0")
+class FineTuneV1(FineTune):
+    """Images are cropped to their middle square, no head is refitted, and neither F1 nor Matthews is logged."""
+
+    _crops_images: ClassVar = True
+
+    @classmethod
+    def resolve(cls, given: Mapping[str, Any]) -> dict[str, Any]:
+        """Leave out ``refit``, which the study's short size sets."""
+        return super().resolve({name: value for name, value in given.items() if name != "refit"})
+
+    def _evaluate(self, training: FineTuning) -> dict[str, float]:
+        return {name: value for name, value in super()._evaluate(training).items() if name not in ("f1", "matthews")}
