@@ -11,7 +11,7 @@ from ..neural.experiment import NeuralExperiment, trial
 from ..registry import MethodKind, describe, entries, find
 from ..simulation.declaring.values import read_call
 from ..simulation.experiment import Experiment
-from ..simulation.specs import Spec, agent, to_plain_data
+from ..simulation.specs import Spec, agent, to_json_data, to_plain_data
 from ..text.labels import split_names
 from ..text.search import suggest
 
@@ -67,7 +67,8 @@ def choose_trials(experiment: NeuralExperiment, lists: Sequence[str], full: Sequ
         for new_spec in _declare_addition(experiment, selected_specs or specs, name, parameters):
             if new_spec not in chosen:
                 chosen.append(new_spec)
-    return experiment.replace(trials=chosen)
+    added = [{"method": name, **to_json_data(parameters)} for name, parameters in new_calls]
+    return experiment.replace(trials=chosen, added=(*experiment.added, *added))
 
 
 def _is_user_method(name: str) -> bool:
@@ -91,7 +92,9 @@ def _declare_addition(
         raise BadParameter(
             f"--agents: no method or trial is registered as '{name}'.{hint} Load yours with --plugin FILE"
         )
-    if kinds[name] in ("operator", "reward"):
+    if kinds[name] == "denoiser":
+        raise BadParameter(f"--agents: '{name}' is not a method: use --model {name}")
+    if kinds[name] in ("operator", "reward", "metric"):
         raise BadParameter(f"--agents: '{name}' is not a method: use --set \"*.{kinds[name]}={name}\"")
     trial_names = ", ".join(dict.fromkeys(spec.name for spec in selected))
     raise BadParameter(

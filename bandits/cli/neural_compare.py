@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ..analysis.results.trials.claims import evaluate_claim, summarise_outcomes
+from ..analysis.results.trials.claims import evaluate_claim, summarise_run
 from ..analysis.results.trials.front import describe_front, front_note, front_table, score_trials
 from ..analysis.results.trials.search import describe_winner, rank_trials, ranking_table, selection_note
 from ..analysis.statistics.comparison import Comparison, reference_of
@@ -71,7 +71,7 @@ def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
     """Print the experiment's claim, and one sentence on the outcome. ``opened`` is the run's log."""
     if opened.folder is not None and (claim := opened.folder.read_record().claim):
         say(f"Claim: {claim}")
-    if sentence := summarise_outcomes(evaluate_claim(opened, comparisons)):
+    if sentence := summarise_run(opened, evaluate_claim(opened, comparisons)):
         say(f"This run: {sentence}.")
         if opened.folder is not None and opened.folder.read_record().unequal_tuning:
             say("But the methods are not tuned equally: see the note under the tables.")

@@ -118,8 +118,8 @@ class TrialChanges:
             metavar="FOLDER",
             parser=path,
             help="Pipeline of diffusers, or a transformer that reads text: a folder written by save_pretrained, or a "
-            "name in the local cache of the hub. Nothing is downloaded. In a file of your own, it sets the parameter "
-            "'model' of the trials.",
+            "name in the local cache of the hub. Nothing is downloaded. For sampling, also a registered denoiser. In a "
+            "file of your own, it sets the parameter 'model' of the trials.",
         ),
     ] = None
     images: Annotated[

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from ..errors import BadParameter, UsageError, warn_at_caller
 from ..interfaces import supports
-from ..registry import entries
+from ..registry import entries, find
 from ..scheduler.gpus import DEFAULT_KERNELS
 from ..simulation.cell import LeftOut
 from ..simulation.declaring.releases import check_release
@@ -86,6 +86,8 @@ class NeuralExperiment:
         on_pixels: Takes the place of ``pretrained`` for a pipeline without latents, such as ``DDPMPipeline``.
         release: The release whose versions and types of parameters the trials get, such as ``"0.5.0"``. A search
             over the trials proposes the settings of that release.
+        added: The methods that ``--agents`` has added, each as ``{"method": name, **parameters}``. The verdict is
+            about these methods.
 
     Example:
         >>> from bandits import NeuralExperiment, trial
@@ -110,6 +112,7 @@ class NeuralExperiment:
     pretrained: NeuralExperiment | None = None
     on_pixels: NeuralExperiment | None = None
     release: str | None = None
+    added: Sequence[Mapping[str, Any]] = ()
     _swept_marks: Mapping[str, Sequence[Spec]] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
@@ -250,8 +253,9 @@ class NeuralExperiment:
         return self.replace(**changes, smoke=smoke)
 
     def with_model(self, model: str) -> NeuralExperiment:
-        """Return this experiment's version for a pre-trained model, a folder or a hub name, as ``--model`` does.
+        """Return this experiment's version for a pre-trained model, as ``--model`` does.
 
+        The model is a folder, a name on the Hugging Face Hub, or a registered denoiser.
         Without such a version, the model becomes the parameter ``model`` of the trials, which do their own loading.
 
         Raises:
@@ -275,6 +279,9 @@ class NeuralExperiment:
                 f"'{self.name}' has no trials for a pre-trained model: --model works with "
                 f"{', '.join(sorted(supported))}, and with trials that have the parameter 'model'"
             )
+
+        if find("denoiser", model) and self.pretrained.takes("keep_samples"):  # only the trials of samplers play one
+            return self.pretrained.replace(release=self.release).placed(model=model)
 
         pipeline = examine(model)
         chosen = self.pretrained
@@ -440,6 +447,7 @@ class NeuralExperiment:
             "keep": self.keep,
             "claim": self.claim,
             **({"release": self.release} if self.release else {}),
+            **({"added": list(self.added)} if self.added else {}),
             **{name: [spec.as_json() for spec in getattr(self, name)] for name in _MARKED_TRIAL_FIELDS},
         }
 
@@ -448,11 +456,12 @@ class NeuralExperiment:
         """Read the output of `as_json`."""
         fields: dict[str, Any] = {name: data[name] for name in ("name", "summary", "replications", "seed", "keep")}
         check_known_fields(
-            data, (*fields, "kind", "trials", *_MARKED_TRIAL_FIELDS, "claim", "release"), "the experiment"
+            data, (*fields, "kind", "trials", *_MARKED_TRIAL_FIELDS, "claim", "release", "added"), "the experiment"
         )
         # A stored run may lack ``claim`` and ``about``.
         for name in ("trials", *_MARKED_TRIAL_FIELDS):
             fields[name] = [Spec.from_json("trial", spec) for spec in data.get(name, ())]
+        fields["added"] = tuple(data.get("added", ()))
         return NeuralExperiment(**fields, claim=data.get("claim", ""), release=data.get("release"))
 
 

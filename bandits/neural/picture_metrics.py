@@ -21,6 +21,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from ..analysis.results.trials.images import find_white_levels, standardise_images
+from ..analysis.results.trials.kid import kid_parts as kid_parts
 from ..analysis.statistics.intervals import mean_interval
 from ..errors import NotLogged, UsageError
 from ..numerics.arrays import FloatArray
@@ -89,23 +90,6 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=["trial", "metric", "mean", "low", "high", "pictures"])
 
 
-def kid_parts(x: FloatArray, y: FloatArray) -> FloatArray:
-    """Return the jackknife pseudo-values of KID, (n,), for n pairs of features (n, d). Their mean is KID."""
-    n = len(x)
-
-    def kernel(a: FloatArray, b: FloatArray) -> FloatArray:
-        values: FloatArray = (a @ b.T / a.shape[1] + 1) ** 3
-        return values
-
-    crossed = kernel(x, y)
-    pairs = kernel(x, x) + kernel(y, y) - crossed - crossed.T
-    np.fill_diagonal(pairs, 0.0)
-    total = pairs.sum()
-    leave_one_out = (total - 2 * pairs.sum(1)) / ((n - 1) * (n - 2))
-    parts: FloatArray = total / (n - 1) - (n - 1) * leave_one_out
-    return parts
-
-
 def load_feature_extractor(judge: str) -> Callable[[Images], FloatArray]:
     """Return a function that computes features (n, d) for KID, by "inception" or an image model of transformers."""
     features = _load_inception() if judge == "inception" else _load_feature_model(judge)
@@ -136,11 +120,17 @@ def _load_feature_model(model: str) -> Callable[[Images], FloatArray]:
 
     from .errors import AdapterError
     from .pipelines.encoder import INDEX
-    from .pipelines.folder import from_transformers, locate, silence_libraries
+    from .pipelines.folder import POOLER, from_transformers, guard_loading, locate
 
     folder = locate(model, INDEX)
-    with silence_libraries():
-        network, prepare = (from_transformers(kind, folder) for kind in ("AutoModel", "AutoImageProcessor"))
+    with guard_loading(f"the judge at '{model}'"):
+        prepare = from_transformers("AutoImageProcessor", folder)
+        try:
+            network = from_transformers("AutoModel", folder)
+            has_pooler = True
+        except AdapterError:  # a ViT classifier reads the class token, and has no weights for the pooler
+            network = from_transformers("AutoModel", folder, unused=POOLER)
+            has_pooler = False
     network.eval()
 
     @torch.no_grad()
@@ -148,7 +138,7 @@ def _load_feature_model(model: str) -> Callable[[Images], FloatArray]:
         output = network(**prepare(list(images), return_tensors="pt"))
         if getattr(output, "pooler_output", None) is None:
             raise AdapterError(f"the model at '{model}' has no pooled image features: try facebook/dinov2-small")
-        pooled: FloatArray = output.pooler_output.flatten(1).numpy()
+        pooled: FloatArray = (output.pooler_output if has_pooler else output.last_hidden_state[:, 0]).flatten(1).numpy()
         return pooled
 
     return features

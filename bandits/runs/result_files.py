@@ -12,6 +12,7 @@ from pathlib import PurePosixPath
 from ..errors import RunFolderError
 from ..io.store.run_folder import RunFolder
 
+ALL_SAMPLES = "samples"  # the replications of a trial share this subfolder, because FID tools read one flat folder
 _MAX_LABEL = 60  # characters of a trial's label in the name of its folder; Windows limits the length of paths
 
 
@@ -48,7 +49,8 @@ def _read_files(folder: RunFolder, key: str, label: str) -> Iterator[tuple[str, 
             continue
         for replication, name, content in zip(table["replication"], table["name"], table["file"], strict=True):
             if content.is_valid:
-                yield f"{trial_folder}/{replication}/{name}", content.as_py()
+                is_shared = name.as_py().startswith(f"{ALL_SAMPLES}/")
+                yield f"{trial_folder}/{name}" if is_shared else f"{trial_folder}/{replication}/{name}", content.as_py()
 
 
 def _locate(folder: RunFolder, path: str) -> str:

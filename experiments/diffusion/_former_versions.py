@@ -14,6 +14,7 @@ from .noise_trials import NoiseDigits, NoisePipeline
 from .photographs import RestorePhotographs
 from .restoration_trials import Restore, RestoreMixture
 from .restore_images import RestoreDigits, RestoreMnist
+from .sampling_trials import SampleMixture, SamplePipeline
 from .style_photographs import StylePhotographs
 
 if TYPE_CHECKING:
@@ -112,3 +113,17 @@ class NoiseDigitsV1(_SampleWithWholeStrides, NoiseDigits):
 @former_version(1, of=NoisePipeline, last_release="0.8.0")
 class NoisePipelineV1(_SampleWithWholeStrides, NoisePipeline):
     """The sampler starts below the noisiest index unless the steps divide the number of indices."""
+
+
+@former_version(1, last_release="0.10.0")
+class SampleMixtureV1(SampleMixture):
+    """The class is two separate Gaussians, so every scale has the same target, and ``distance`` judges all methods."""
+
+    _is_version_1: ClassVar = True
+
+
+@former_version(1, last_release="0.10.0")
+class SamplePipelineV1(SamplePipeline):
+    """Every model starts at its last noise level, KID is a mean over replications, and judges all methods."""
+
+    _is_version_1: ClassVar = True

@@ -13,7 +13,10 @@ _BUDGETS = (5, 10, 20, 40)  # they divide the 1000 noise levels, as DDIMSchedule
 
 def _declare(name: str, controls: Sequence[str], tasks: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
     """Declare the trials and references. "converged" comes first, so that its seconds include the fine solution."""
-    trials = [trial(name, method=method, **task) for task in tasks for method in (*controls, *_BASELINES)]
+    trials = []
+    for task in tasks:
+        rules = ["classifier_free"] if "scale" in task else []  # the baseline of guidance rules
+        trials += [trial(name, method=method, **task) for method in (*controls, *_BASELINES, *rules)]
     return {"trials": trials, "against": [spec for spec in trials if spec.given["method"] == "dpm_solver"]}
 
 

@@ -90,8 +90,8 @@ def test_compare_prints_claim_then_verdict_for_each_task(bandits, folder):
     assert claim == f"Claim: {CLAIM}"
 
     flu, cold = outcome.removeprefix("This run: ").split("; ")
-    assert re.fullmatch(r"illness=flu: new is better than old by (0.9|1.0)\d* \[0.\d+, 1.\d+\] health", flu)
-    assert cold.startswith("illness=cold: new and old are not separated: difference ")
+    assert re.fullmatch(r"illness flu: new is better than old by (0.9|1.0)\d* \[0.\d+, 1.\d+\] health", flu)
+    assert cold.startswith("illness cold: new and old are not separated: difference ")
     assert rest[0] == "illness=flu, health: 3 of 3 pairs separated"
     assert rest[4:6] == [
         "illness=cold, health: 0 of 3 pairs separated",
@@ -108,7 +108,7 @@ def test_resume_prints_verdict_and_headline_metric_first(bandits, folder):
     lines = bandits("resume", folder).out.splitlines()
 
     claim_index = lines.index(f"Claim: {CLAIM}")
-    assert lines[claim_index + 1].startswith("This run: illness=flu: new is better")
+    assert lines[claim_index + 1].startswith("This run: illness flu: new is better")
     assert [line.split("   ")[0] for line in lines if ", illness=flu   " in line] == [
         f"{metric}, illness=flu" for metric in ("health", "appetite", "debts")
     ]

@@ -42,6 +42,8 @@ class RateFit:
         self.lr = lr
 
     def run(self, batch):
+        if self.lr == 3:
+            raise RuntimeError("the SVD does not converge")
         batch.log(1, "cost", self.lr)
         batch.log(1, "score", self.score + 0.01 * batch.noise("luck").uniform(1)[:, 0])
 
@@ -74,10 +76,20 @@ def test_each_method_gets_its_best_rate_on_another_seed_and_keeps_its_title_and_
     assert read_chosen(log, "method", "lr") == [("lora", 0.1), ("full", 0.001)]
     assert [(facts.trial, facts.reference) for facts in log.trials] == [("lora", False), ("full", True)]
     assert {(facts.seed, facts.replications) for facts in load("out/tuning").trials} == {(str(5 + 2**63), 2)}
-    assert list_run_notes(RunFolder("out"))[1:] == [
+    assert list_run_notes(RunFolder("out"))[1::2] == [
         "  lora with lr=0.1: best of 5 settings",
         "  full with lr=0.001: best of 5 settings; lr at the edge of the sweep",
     ]
+
+
+def test_setting_that_fails_or_diverges_ranks_last_and_is_named():
+    log = run(declare().sweep("*.lr", [3, 0.01, 10.0]), "out", tune=1, settings=Settings("serial"))
+
+    assert read_chosen(log, "lr") == [(0.01,), (0.01,)]
+    failed, diverged = list_run_notes(RunFolder("out"))[2:4]
+    assert failed.startswith("    ranked last: lr=3 failed in")
+    assert "the SVD does not converge" in failed
+    assert diverged == "    ranked last: lr=10 has no finite score"
 
 
 def test_tasks_and_unswept_parameters_are_tuned_apart_and_networks_together():

@@ -13,7 +13,7 @@ from ...text.labels import add_prefix
 from ...text.numbers import CROSSED_NOTE, count_text, format_with_interval, interval, interval_note, number, p_value
 from ...text.wording import count
 from ..results.trial_log import NeuralLog
-from ..results.trials.claims import Outcome, evaluate_claim, is_against_all, summarise_outcomes
+from ..results.trials.claims import Outcome, evaluate_claim, is_against_all, summarise_run
 from ..results.trials.summaries import rank_metrics
 from ..statistics.comparison import Comparison, Gain, gains_over, reference_of
 from .about import describe_runs
@@ -100,7 +100,7 @@ def build_neural_page(opened: NeuralLog, facts: RecordLike, path: str, figures: 
     elif opened.search:
         top = render_search_result(opened, record, size, _render_figure_kinds(figures, EXPANDED_FIGURES))
     else:
-        answer = f"{summarise_outcomes(outcomes)}." if outcomes else NO_ANSWER
+        answer = f"{verdict}." if (verdict := summarise_run(opened, outcomes)) else NO_ANSWER
         top = [
             header(record, answer, size),
             *render_failures(record, opened.damaged),
@@ -143,7 +143,7 @@ def _render_claim(claim: str, outcomes: Sequence[Outcome]) -> Html:
         parts += notes([SIGNIFICANCE_NOTE])
     if len(outcomes) > 1:
         title = "Pair by pair" if is_against_all(outcomes) else "Task by task"
-        parts.append(fold(title, as_list([add_prefix(outcome.task, outcome.line) for outcome in outcomes])))
+        parts.append(fold(title, as_list([add_prefix(outcome.task_name, outcome.line) for outcome in outcomes])))
     return html("<section>{parts}</section>", parts=join_html(parts))
 
 

@@ -112,6 +112,7 @@ class RunRecord:
     trials = _Declared[Sequence[dict[str, Any]]]("trials", ())
     claim = _Declared[str]("claim", "")
     replications_with_tensors = _Declared[int]("keep", 0)
+    added_methods = _Declared[Sequence[Mapping[str, Any]]]("added", ())  # by --agents
 
     # Declared by a search over a function or a command
     objective = _Declared[str | None]("objective", None)

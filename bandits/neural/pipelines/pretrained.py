@@ -111,7 +111,7 @@ def resolve_model_path(model: str) -> str:
 
 def describe_cpu_slowness(trials: Sequence[Spec], settings: Settings) -> str | None:
     """Return a warning if the trials would process large images on the CPU, else None."""
-    used = [spec.parameters for spec in trials if {"model", "size"} <= set(spec.parameters)]
+    used = [spec.parameters for spec in trials if spec.parameters.get("weights") and spec.takes("size")]
     side = max((examine(values["model"]).side_of(values["size"]) for values in used), default=0)
     if side < LARGE or choose_device(settings, 1.0) != "cpu":
         return None

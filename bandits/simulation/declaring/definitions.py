@@ -110,7 +110,8 @@ def list_user_methods(spec: Spec) -> list[Entry]:
     parameters = spec.given
     with suppress(UsageError):  # planning reports a wrong parameter
         parameters = spec.parameters
-    names = [value for value in parameters.values() if isinstance(value, str)]
+    values = [*parameters.values(), *(metrics if isinstance(metrics := parameters.get("metric"), list | tuple) else ())]
+    names = [value for value in values if isinstance(value, str)]
     found = (find(kind, name) for kind in get_args(MethodKind) for name in names)
     return [entry for entry in found if entry is not None and not entry.built_in]
 

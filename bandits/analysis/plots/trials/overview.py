@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from ...results.trial_log import NeuralLog
-from ...results.trials.claims import evaluate_claim, summarise_outcomes
+from ...results.trials.claims import evaluate_claim, summarise_run
 from ...results.trials.front import describe_front, score_trials
 from ...results.trials.search import describe_winner, rank_trials
 from ..style import plain_text
@@ -54,7 +54,7 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
         parts.append(partial(draw_pictures, each=1))
     drafts = [draw(opened) for draw in parts]  # drawn only to measure their sizes
     width = max(figure.get_figwidth() for figure in drafts)
-    statements = {"Claim": claim, "This run": summarise_outcomes(evaluate_claim(opened, opened.comparisons()))}
+    statements = {"Claim": claim, "This run": summarise_run(opened, evaluate_claim(opened, opened.comparisons()))}
     text = "\n".join(
         textwrap.fill(f"{name}: {line}", int(_CHARACTERS_PER_INCH * width)) for name, line in statements.items() if line
     )

@@ -14,7 +14,7 @@ from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import get_method_name, group_by_task
 from ...results.trials.summaries import direction, find_primary_metric
-from ...results.trials.variants import Variant, name_variants
+from ...results.trials.variants import Variant, name_task, name_variants
 from ..style import line_style, marker, plain_text, wrap_text
 from .axes import clip_to_unit_interval
 
@@ -123,10 +123,10 @@ def _collect_panels(log: NeuralLog) -> list[Panel]:
         if (primary := find_primary_metric(log, variants)) is None:
             continue
         first = variants[0]
-        title = first.task
+        budget = _find_budget_parameter(first)
+        title = name_task(first, omitted=budget)
         metrics = dict([primary])
-        if budget := _find_budget_parameter(first):
-            title = ", ".join(part for part in title.split(", ") if not part.startswith(f"{budget}="))
+        if budget:
             metrics |= {
                 name: metric_direction
                 for name in first.first.headline

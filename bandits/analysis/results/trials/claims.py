@@ -5,20 +5,22 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 
 from ....text.comparisons import claim_line, gain_text
-from ....text.labels import add_prefix, round_labels
+from ....text.labels import add_prefix, as_call, round_labels
 from ....text.wording import count, join_first_names, join_names
 from ...statistics.comparison import Comparison, Gain, gains_over
 from ..grouping import group_by
 from .records import TrialRecords
-from .summaries import direction, find_primary_metric
-from .variants import Variant, format_parameters
+from .summaries import compare_variants, direction, find_primary_metric
+from .variants import Variant, flatten_parameters, format_parameters, name_task
 
 _MAX_TASKS_IN_WORDS = 3  # up to this many tasks, a sentence spells out every outcome
 _MAX_TASKS_IN_NUMBERS = 6  # up to this many tasks, a sentence lists the differences
 _RELATIONS = ("better than", "not separated from", "worse than", "not comparable with")
+_BOUNDS = ("exact", "converged", "codec_ceiling", "oracle", "specialists")  # controls that no method should beat
+GUIDANCE_RULE = "guidance_rule"  # the count that marks a guidance rule, which is compared only with other such rules
 
 
 @dataclass(frozen=True)
@@ -32,7 +34,9 @@ class Outcome:
         other: The variant to compare with: the reference, or the best of the others.
         gain: How much better ``about`` is.
         methods: Short names of the two variants.
-        ahead: Controls, such as a bound or doing nothing, whose mean is better than that of ``about``.
+        ahead: Controls, such as doing nothing, whose mean is better than that of ``about``. Bounds are left out.
+        task_words: The task in words, such as "guidance 3, 20 evaluations".
+        added: The name of ``about``, if ``--agents`` has added that method.
     """
 
     task: str
@@ -42,6 +46,13 @@ class Outcome:
     gain: Gain
     methods: tuple[str, str]
     ahead: tuple[str, ...] = ()
+    task_words: str = ""
+    added: str = ""
+
+    @property
+    def task_name(self) -> str:
+        """The task in words, or else its label."""
+        return self.task_words or self.task
 
     @property
     def line(self) -> str:
@@ -111,6 +122,7 @@ def sort_best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Vari
 def evaluate_claim(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Outcome]:
     """Compare, in each task, the variant that the claim is about with the reference.
 
+    Methods that ``--agents`` has added take the place of that variant.
     If the claim names no variant, the best variant that is not a control is used, or the winner after a search. Without
     a reference, the next best variant is used. A task whose metrics have no known direction has no outcome. If the
     claim is about the reference, the reference is compared with every other variant, by each headline metric.
@@ -120,7 +132,15 @@ def evaluate_claim(log: TrialRecords, comparisons: Sequence[Comparison]) -> list
         comparisons: The result of `bandits.analysis.results.trials.summaries.comparisons`.
     """
     outcomes = []
+    added = _find_added_variants(log)
     for variants in group_by_task(log.variants()):
+        subjects = {name: [variant for variant in variants if variant in own] for name, own in added.items()}
+        if any(subjects.values()):
+            for name, own in subjects.items():
+                if own and (outcome := _evaluate_task(log, variants, comparisons, own)):
+                    outcomes.append(replace(outcome, added=name))
+            continue
+
         claimed = [
             variant for variant in variants if any(trial.claimed and trial.reference for trial in variant.trials)
         ]
@@ -131,11 +151,33 @@ def evaluate_claim(log: TrialRecords, comparisons: Sequence[Comparison]) -> list
     return outcomes
 
 
+def _find_added_variants(log: TrialRecords) -> dict[str, list[Variant]]:
+    """Return the variants of each method that ``--agents`` has added, by the method's name with its parameters."""
+    added: dict[str, list[Variant]] = {}
+    variants = [] if log.search else log.variants()
+    for call in (call for folder in log.folders for call in folder.read_record().added_methods):
+        name = call["method"]
+        parameters = {key: value for key, value in call.items() if key != "method"}
+        named = [v for v in variants if name in (v.first.parameters.get("method"), v.first.trial_name)]
+        if own := [v for v in named if parameters.items() <= flatten_parameters(v).items()] or named:
+            added[as_call(name, [format_parameters(parameters)] if parameters else [])] = own
+    return added
+
+
 def _compare_against_all(
     subject: Variant, variants: Sequence[Variant], comparisons: Sequence[Comparison]
 ) -> list[Outcome]:
     return [
-        Outcome(subject.task, metric, subject.label, other.label, gain, _shorten_names(subject, other))
+        Outcome(
+            subject.task,
+            metric,
+            subject.label,
+            other.label,
+            gain,
+            _shorten_names(subject, other),
+            (),
+            name_task(subject),
+        )
         for metric in subject.first.headline
         for other in variants
         if direction(metric, variants) and (gain := _find_gain(subject, other, metric, comparisons))
@@ -149,7 +191,10 @@ def _find_gain(subject: Variant, other: Variant, metric: str, comparisons: Seque
     return gains_over(pair, other.label).get(subject.label)
 
 
-def _evaluate_task(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequence[Comparison]) -> Outcome | None:
+def _evaluate_task(
+    log: TrialRecords, variants: Sequence[Variant], comparisons: Sequence[Comparison], added: Sequence[Variant] = ()
+) -> Outcome | None:
+    """Compare the best of the ``added`` variants, or else the subject of the claim, with a variant of its kind."""
     ordered = sort_best_first(log, variants)
     candidates = [variant for variant in ordered if not variant.first.control]
     search_winners = [
@@ -157,33 +202,62 @@ def _evaluate_task(log: TrialRecords, variants: Sequence[Variant], comparisons: 
     ]
     claimed = [variant for variant in candidates if any(trial.claimed for trial in variant.trials)]
     references = [variant for variant in variants if any(trial.reference for trial in variant.trials)]
-    subject = next((variant for variant in search_winners or claimed or candidates if variant not in references), None)
-    alternatives = [variant for variant in references or candidates if variant is not subject]
-    primary = find_primary_metric(log, variants)
-    if primary is None or subject is None or not alternatives:
+    subjects = [variant for variant in search_winners or claimed or candidates if variant not in references]
+    subject = next(iter(sort_best_first(log, added) if added else subjects), None)
+    if subject is None or (primary := find_primary_metric(log, [subject])) is None:
+        return None
+
+    metric = primary[0]
+    peers = [v for v in variants if v is subject or _find_kind(log, v) == _find_kind(log, subject)]
+    others = [variant for variant in sort_best_first(log, peers) if variant is not subject]
+    alternatives = [v for v in references if v in others] or [variant for variant in others if variant in candidates]
+    if not alternatives:
         return None
 
     # Prefer a variant of another method.
     other = min(alternatives, key=lambda variant: get_method_name(variant) == get_method_name(subject))
-    metric = primary[0]
-    if (gain := _find_gain(subject, other, metric, comparisons)) is None:
+    if (gain := _find_gain(subject, other, metric, comparisons)) is None:  # the reference is of another kind
+        group = [subject, *(variant for variant in others if variant in candidates or variant is other)]
+        gain = _find_gain(subject, other, metric, compare_variants(log, group, metric, None, other.label, 0.05, 0.95))
+    if gain is None:
         return None
-    better_controls = tuple(
-        get_method_name(variant) for variant in ordered[: ordered.index(subject)] if variant.first.control
-    )
+
+    ahead = [
+        get_method_name(variant)
+        for variant in ordered[: ordered.index(subject)]
+        if variant in peers and variant.first.control
+    ]
+    controls = tuple(name for name in ahead if name not in _BOUNDS)
     names = _shorten_names(subject, other)
-    return Outcome(subject.task, metric, subject.label, other.label, gain, names, better_controls)
+    return Outcome(subject.task, metric, subject.label, other.label, gain, names, controls, name_task(subject))
+
+
+def _find_kind(log: TrialRecords, variant: Variant) -> tuple[tuple[str, str] | None, bool]:
+    """Return the metric that judges a variant, and whether it is a guidance rule. No verdict goes across kinds."""
+    return find_primary_metric(log, [variant]), GUIDANCE_RULE in log.metrics(variant.first)
+
+
+def summarise_run(log: TrialRecords, outcomes: Sequence[Outcome]) -> str:
+    """Return the verdict: the summary of the outcomes, and a sentence for each added method that has no outcome."""
+    sentences = [summarise_outcomes(outcomes)]
+    for name, (variant, *_) in _find_added_variants(log).items():
+        if all(outcome.added != name for outcome in outcomes):
+            remedy = ", such as --agents +classifier_free" if _find_kind(log, variant)[1] else ""
+            sentences.append(f"{name} has no verdict, because no method of its kind has results: add one{remedy}")
+    return ". ".join(filter(None, sentences))
 
 
 def summarise_outcomes(outcomes: Sequence[Outcome]) -> str:
     """Summarise the outcomes in a sentence, with the controls that beat the best method; empty without outcomes."""
+    if len(by_method := group_by(outcomes, lambda outcome: outcome.added)) > 1:
+        return ". ".join(map(summarise_outcomes, by_method.values()))
     if is_against_all(outcomes):
         sentences = []
         for metric, metric_outcomes in group_by(outcomes, lambda outcome: outcome.metric).items():
             tasks = group_by(metric_outcomes, lambda outcome: outcome.task).values()
             # Tasks with the same outcomes share a sentence.
             for sentence, group in group_by(tasks, _describe_against_all).items():
-                task_names = join_names([task[0].task for task in group], "and")
+                task_names = join_names([task[0].task_name for task in group], "and")
                 subject = f"{metric} with {task_names}" if task_names else metric
                 sentences.append(f"In {subject}, {sentence}")
         return ". ".join(sentences)
@@ -198,8 +272,8 @@ def summarise_outcomes(outcomes: Sequence[Outcome]) -> str:
 
 
 def is_against_all(outcomes: Sequence[Outcome]) -> bool:
-    """Return whether a task has several outcomes."""
-    return len({outcome.task for outcome in outcomes}) < len(outcomes)
+    """Return whether a variant has several outcomes in a task."""
+    return len({(outcome.task, outcome.added) for outcome in outcomes}) < len(outcomes)
 
 
 def _describe_against_all(outcomes: Sequence[Outcome]) -> str:
@@ -227,7 +301,7 @@ def _name_relation(gain: Gain) -> str:
 def _describe_outcomes(outcomes: Sequence[Outcome]) -> str:
     """Describe each outcome in full if there are few tasks; otherwise count wins and losses."""
     if len(outcomes) <= _MAX_TASKS_IN_WORDS:
-        return "; ".join(add_prefix(outcome.task, outcome.line) for outcome in outcomes)
+        return "; ".join(add_prefix(outcome.task_name, outcome.line) for outcome in outcomes)
 
     better = sum(outcome.gain.separated and outcome.gain.mean > 0 for outcome in outcomes)
     worse = sum(outcome.gain.separated and outcome.gain.mean < 0 for outcome in outcomes)
@@ -240,9 +314,11 @@ def _describe_outcomes(outcomes: Sequence[Outcome]) -> str:
     else:
         sentence = f"{subject} and {other} are not separated on any of {tasks}"
 
-    if len(outcomes) > _MAX_TASKS_IN_NUMBERS or len({outcome.metric for outcome in outcomes}) > 1:
+    if len(metrics := Counter(outcome.metric for outcome in outcomes)) > 1:
+        return f"{sentence}, by {join_names([f'{name} on {n}' for name, n in metrics.items()], 'and')}"
+    if len(outcomes) > _MAX_TASKS_IN_NUMBERS:
         return sentence
-    gains = ", ".join(f"{gain_text(asdict(outcome.gain))} ({outcome.task.rpartition('=')[2]})" for outcome in outcomes)
+    gains = ", ".join(f"{gain_text(asdict(outcome.gain))} ({outcome.task_name})" for outcome in outcomes)
     return f"{sentence}; {outcomes[0].metric} gained: {gains}"
 
 

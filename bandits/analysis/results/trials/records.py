@@ -18,6 +18,7 @@ from ....numerics.arrays import FloatArray, IntArray
 from ....text.labels import round_labels
 from ....text.wording import count
 from ...statistics.direction import Goal
+from .kid import KID, pool_kid
 from .perplexity import PERPLEXITY, TOKENS, linearise_perplexity
 from .variants import TrialFacts, Values, Variant, group_variants
 
@@ -43,6 +44,7 @@ class TrialRecords:
     _stopped: set[tuple[str, str]] = field(default_factory=set, repr=False)  # among the cells read so far
     titles: dict[str, str] = field(default_factory=dict, repr=False)
     rounded: bool = field(default=False, repr=False)
+    _pooled: dict[tuple[str, str, bytes], FloatArray | None] = field(default_factory=dict, repr=False)  # KIDs
 
     @property
     def folder(self) -> RunFolder | None:
@@ -107,6 +109,8 @@ class TrialRecords:
     def values(self, facts: TrialFacts, metric: str, at: int | None = None) -> tuple[int, IntArray, FloatArray]:
         """Return the step, replications (R,) and values (R,) of a metric, by default at each replication's end.
 
+        The values of a KID with stored features are pseudo-values, whose mean is the KID of all samples.
+
         Raises:
             NotLogged: The trial has no such metric, or not at that step.
         """
@@ -124,7 +128,16 @@ class TrialRecords:
         replications, steps, values = (rows[name].to_numpy() for name in ("replication", "step", "value"))
         order = np.lexsort((steps, replications))
         last = order[np.append(np.diff(replications[order]) != 0, True)]  # some replications end earlier
-        return int(steps.max()), replications[last].astype(np.int64), values[last]
+        numbers = replications[last].astype(np.int64)
+        if metric == KID and (pooled := self._pool_kid(facts, numbers)) is not None:
+            return int(steps.max()), numbers, pooled
+        return int(steps.max()), numbers, values[last]
+
+    def _pool_kid(self, trial: TrialFacts, replications: IntArray) -> FloatArray | None:
+        key = trial.run, trial.key, replications.tobytes()
+        if key not in self._pooled:
+            self._pooled[key] = pool_kid(self._find_folder(trial).tensors(trial.key), replications)
+        return self._pooled[key]
 
     def last(self, facts: TrialFacts, metric: str) -> dict[int, float]:
         """Return the last value of a metric, by replication; replications may end at different steps.

@@ -17,11 +17,13 @@ import numpy as np
 
 from ....errors import BadParameter, did_you_mean
 from ....numerics.arrays import FloatArray, IntArray
-from ....text.labels import as_call
+from ....text.labels import as_call, split
 from ...statistics.comparison import Sample
 from ...statistics.crossed import crossed_mean
 from ...statistics.intervals import Method, mean_interval
 from ..grouping import group_by
+
+_SAMPLING_TRIALS = ("sample_mixture", "sample_pipeline")  # their scale is that of guidance
 
 
 @dataclass(frozen=True)
@@ -244,6 +246,25 @@ def _label_variants(first_trials: Sequence[TrialFacts]) -> list[tuple[str, str]]
     if len(set(labels)) == len(labels):
         return labels
     return [(f"{trial.trial} of {trial.run}", task) for trial, (_, task) in zip(first_trials, labels, strict=True)]
+
+
+def name_task(variant: Variant, omitted: str = "") -> str:
+    """Return a variant's task in words, such as "guidance 3, 20 evaluations", without the parameter ``omitted``."""
+    trial = variant.first
+    words = []
+    budgets = []
+    for part in filter(None, split(variant.task)):
+        name, equals, value = part.partition("=")
+        value = value.removesuffix(".0")
+        if name == omitted:
+            continue
+        if name == "scale" and trial.trial_name in _SAMPLING_TRIALS:
+            words.append("no guidance" if value == "0" else f"guidance {value}")
+        elif name in trial.counts:
+            budgets.append(f"{value} {name.replace('_', ' ')}")
+        else:
+            words.append(f"{name.replace('_', ' ')} {value}" if equals else part)
+    return ", ".join([*words, *budgets])
 
 
 def name_variants(variants: Sequence[Variant]) -> dict[str, str]:

@@ -8,17 +8,25 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
-from typing import Any, ClassVar, Literal, TypeVar, get_args, get_origin
+from typing import Any, ClassVar, Literal, TypeVar, get_args, get_origin, overload
 
 from bandits import checks
 from bandits.errors import BadParameter, did_you_mean
 from bandits.neural.devices import need_packages
 
-from ..registration import LibraryMethod, RegisteredMethod, accepts_arguments, name_function, register_method
+from ..registration import (
+    LazyFunction,
+    LibraryMethod,
+    RegisteredMethod,
+    accepts_arguments,
+    name_function,
+    register_method,
+)
 
 F = TypeVar("F", bound=Callable[..., Any])
 
 SPACINGS = ("trailing", "linspace", "karras")  # all begin at the highest noise level
+_SPACINGS_OF_DDIM = ("trailing", "linspace", "leading")  # three tries for every sampler
 _CONTROLS = {"exact": "Control: exact samples.", "converged": "Control: a fine solution of the ODE."}
 _SCHEDULERS = {  # short names; other schedulers go by the name of their class
     "ddim": "DDIMScheduler",
@@ -39,6 +47,7 @@ class Sampler(RegisteredMethod):
 
     shared_options: ClassVar = ("spacing",)
     spacings: tuple[str, ...] = SPACINGS
+    setup: Callable[..., Any] | None = None
 
     def list_candidates(self, parameters: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
         """List the spacings, unless the trial's options place the noise levels already."""
@@ -55,13 +64,31 @@ class Scheduler(LibraryMethod, Sampler):
     class_name: str
 
 
-def register_sampler(function: F) -> F:
+@overload
+def register_sampler(function: F, *, setup: Callable[..., Any] | None = None) -> F: ...
+@overload
+def register_sampler(*, setup: Callable[..., Any] | None = None) -> Callable[[F], F]: ...
+def register_sampler(function: Any = None, *, setup: Callable[..., Any] | None = None) -> Any:
     """Register a sampler or guidance rule under the function's name, for ``bandits run sampling --agents +NAME``.
 
     The function takes ``(network, z, noise, *, calls)``, and returns samples in the shape of the standard normal ``z``.
-    It may call the `Network` ``calls`` times on all samples. Other keyword-only parameters are options.
+    It may call the `Network` ``calls`` times on all samples. Other keyword-only parameters are options. A
+    function that calls ``network.pair`` is a guidance rule.
+
+    Args:
+        function: The sampler.
+        setup: A one-off set-up outside the budget, such as a calibration, as in ``@register_sampler(setup=fit)``. It
+            takes the sampler's arguments, with other noise, and the sampler finds its result in ``network.prepared``.
+            Its evaluations are logged as ``setup_evaluations``.
+
+    Returns:
+        The function, unchanged; or a decorator, if no function is given.
     """
-    sampler = Sampler(name=name_function("sampler", function), function=function)
+    if function is None:
+        return partial(register_sampler, setup=setup)
+    if setup is not None and not accepts_arguments(setup, 3):
+        raise BadParameter("setup must take (network, z, noise), and may take calls and the sampler's options after *")
+    sampler = Sampler(name=name_function("sampler", function), function=function, setup=setup)
     if sampler.name in _CONTROLS:
         raise BadParameter(f"'{sampler.name}' is a control of the study: give your sampler another name")
     if not accepts_arguments(function, 3) or "calls" not in sampler.options:
@@ -85,6 +112,8 @@ def check_scheduler_options(name: str, options: Mapping[str, Any]) -> None:
     for key, value in options.items():
         if key not in known:
             raise BadParameter(f"{name} takes no option '{key}'.{did_you_mean(key, known)}")
+        if key == "variance_type" and "learned" in str(value):
+            raise BadParameter("samplers get no learned variances from the network: give a fixed variance_type")
         if isinstance(known[key].default, bool):
             checks.yes_or_no(key, value)
         elif get_origin(known[key].annotation) is Literal:
@@ -114,12 +143,14 @@ def _wrap_scheduler(name: str, class_name: str, has_karras: bool) -> Scheduler:
         run_scheduler = pkgutil.resolve_name(f"{__package__}.models.network:run_scheduler")  # imports torch
         return run_scheduler(class_name, network, z, calls=calls, **options)
 
-    spacings = SPACINGS if has_karras else ("trailing", "linspace", "leading")  # three tries for every sampler
+    spacings = SPACINGS if has_karras else _SPACINGS_OF_DDIM
     options = partial(_read_scheduler_options, class_name)
     return Scheduler(name=name, function=sample, spacings=spacings, list_options=options, class_name=class_name)
 
 
 for _name, _class_name in _SCHEDULERS.items():
     register_method("sampler", _wrap_scheduler(_name, _class_name, _name not in ("ddim", "ddpm")), summary=_class_name)
+_rule = LazyFunction(f"{__package__}.models.network:guide_plainly", ("calls",), "Classifier-free guidance in DDIM.")
+register_method("sampler", Sampler(name="classifier_free", function=_rule, spacings=_SPACINGS_OF_DDIM))
 for _name, _summary in _CONTROLS.items():  # the trial supplies the samples of a control
     register_method("sampler", Sampler(name=_name, function=lambda: None, control=True), summary=_summary)

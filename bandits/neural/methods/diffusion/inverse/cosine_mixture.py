@@ -79,3 +79,33 @@ class ClassMixture:
         x = self._whole.law.sample(proposals)
         log_posterior = self._share.log() + self._class.law.log_prob(x) - self._whole.law.log_prob(x)
         return x[proposals.uniform().log() <= scale * log_posterior][:count]
+
+
+class SoftClassMixture:
+    """The latents of `CosineMixture`, in float64, with a class that overlaps the rest, so that guidance matters.
+
+    ``p(c | x) = exp(-|x - centre|^2 / (2 width^2))``, where the centre is the mean of the second Gaussian. That is a
+    Gaussian likelihood, so ``p(x) p(c | x)^scale`` is a mixture again. The second Gaussian has the weight 0.3 without
+    the class, 0.59 at the scale 1, and 0.92 at the scale 3.
+    """
+
+    _WIDTH = 4.0
+
+    def __init__(self, device: torch.device | str = "cpu") -> None:
+        mixture = CosineMixture(device, torch.float64)
+        self.schedule = mixture.schedule
+        self._whole = mixture.latent
+        self._class = self._tilt(1.0)
+
+    def _tilt(self, scale: float) -> GMMEps:
+        means = self._whole.law.means
+        law = self._whole.law.given(torch.eye(LATENTS).to(means), means[1:2], self._WIDTH / math.sqrt(scale))
+        return GMMEps(law.weights[0], law.means[0], law.covariances.reshape(-1, LATENTS, LATENTS), self.schedule)
+
+    def eps(self, z: Tensor, t: Tensor, cond: bool = False) -> Tensor:
+        """Return the noise in z (n, LATENTS) at the indices t (n,); with ``cond``, given the class."""
+        return (self._class if cond else self._whole).eps(z, t)
+
+    def draw_guided(self, noise: Noise, count: int, scale: float) -> Tensor:
+        """Draw ``count`` samples of ``p(x) p(c | x)^scale``, for a positive scale."""
+        return self._tilt(scale).law.sample(Chains(noise, count))

@@ -39,7 +39,9 @@ class Network:
         guided: Whether a call costs two evaluations, because ``scale`` is neither 0 nor 1.
         spacing: The spacing of `sigmas` and `run_scheduler`.
         unet: A pipeline's UNet, for hooks; None if there is none. Direct calls are not counted.
+        prepared: What the sampler's ``setup`` has returned; None without one.
         evaluated: Number of samples that have passed the model.
+        has_paired: Whether `pair` was called, which makes the sampler a guidance rule.
         after_pass: Is called after each pass, and may raise an error.
         metrics: The values of `log`, by ``evaluated`` and metric.
     """
@@ -52,7 +54,9 @@ class Network:
         self.guided = scale not in (0, 1)
         self.spacing = "trailing"
         self.unet = getattr(model, "unet", None)
+        self.prepared: Any = None
         self.evaluated = 0
+        self.has_paired = False
         self.after_pass: Callable[[], None] = lambda: None
         self.metrics: dict[tuple[int, str], float] = {}
         self._model = model
@@ -66,9 +70,13 @@ class Network:
         return self.eps(x / math.hypot(1, sigma), self._find_index(sigma))
 
     def pair(self, x: Tensor, sigma: float) -> tuple[Tensor, Tensor]:
-        """Predict the noise with and without the condition. That is one call of a ``guided`` network."""
+        """Predict the noise with and without the condition, in one call. Unless ``guided``, both are the same."""
+        self.has_paired = True
         z = x / math.hypot(1, sigma)
         t = self._find_index(sigma)
+        if not self.guided:
+            eps = self.eps(z, t)
+            return eps, eps
         return self._evaluate(z, t, self._cond), self._evaluate(z, t, self._uncond)
 
     def eps(self, z: Tensor, t: Tensor | float, cond: None = None) -> Tensor:
@@ -170,6 +178,16 @@ def run_scheduler(name: str, network: Network, z: Tensor, *, calls: int, predict
     return z
 
 
+def guide_plainly(network: Network, z: Tensor, noise: Any, *, calls: int) -> Tensor:
+    """Sample by DDIM with classifier-free guidance, written as a guidance rule: the baseline of other rules."""
+
+    def predict(x: Tensor, sigma: float) -> Tensor:
+        conditional, unconditional = network.pair(x, sigma)
+        return unconditional + network.scale * (conditional - unconditional)
+
+    return run_scheduler("DDIMScheduler", network, z, calls=calls, predict=predict)
+
+
 def _select_arguments(function: Callable[..., Any], arguments: Mapping[str, Any]) -> dict[str, Any]:
     return {name: arguments[name] for name in inspect.signature(function).parameters if name in arguments}
 
@@ -199,6 +217,11 @@ def _set_most_steps(scheduler: Any, calls: int) -> None:
     else:
         raise ScheduleError(f"{name} needs more than {calls} calls of the network: raise evaluations")
 
-    if name.startswith("DDIM") and (-scheduler.timesteps.diff().float()).mean() > _MAX_STRIDE * (levels // steps):
+    strides = -scheduler.timesteps.diff().float()
+    if name.startswith("DDIM") and strides.mean() > _MAX_STRIDE * (levels // steps):
         remedy = "the sampler euler is DDIM without that error"
-        warnings.warn(f"{name} misses its next noise levels, with strides of {levels // steps}: {remedy}", stacklevel=1)
+    elif name.startswith("PNDM") and (strides > levels // steps).any():  # at its order, any miss is the main error
+        remedy = f"give it a budget whose steps divide {levels}; {steps} steps take {len(scheduler.timesteps)} calls"
+    else:
+        return
+    warnings.warn(f"{name} misses its next noise levels, with strides of {levels // steps}: {remedy}", stacklevel=1)

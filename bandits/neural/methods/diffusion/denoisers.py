@@ -1,0 +1,104 @@
+"""A user's denoisers and metrics for the study ``sampling``, in the registry. Nothing here needs torch."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Literal, TypeVar
+
+from bandits import checks
+from bandits.errors import BadParameter
+
+from ..registration import RegisteredMethod, accepts_arguments, name_function, register_method
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+_MAX_SIGMA_MIN = 0.05  # within these two limits, the noise levels have a schedule of linear betas
+_MIN_SIGMA_MAX = 2.0
+
+
+@dataclass(frozen=True, kw_only=True)
+class OwnDenoiser(RegisteredMethod):
+    """A denoiser in the registry, with the arguments of `register_denoiser`."""
+
+    shape: tuple[int, ...]
+    sigma_min: float
+    sigma_max: float
+    decode: Callable[[Any], Any] | None
+
+    @property
+    def takes_prompt(self) -> bool:
+        """Whether the function is conditional."""
+        return not accepts_arguments(self.function, 2)
+
+    @property
+    def makes_images(self) -> bool:
+        """Whether the samples are images, or can be decoded to images."""
+        return self.decode is not None or (len(self.shape) == 3 and self.shape[0] in (1, 3))
+
+
+@dataclass(frozen=True, kw_only=True)
+class SampleMetric(RegisteredMethod):
+    """A metric of samples in the registry, with the direction in which it improves."""
+
+    better: str | None
+
+
+def register_denoiser(
+    *,
+    shape: Sequence[int],
+    sigma_min: float = 0.002,
+    sigma_max: float = 80.0,
+    decode: Callable[[Any], Any] | None = None,
+) -> Callable[[F], F]:
+    """Register a model under the function's name, for ``bandits run sampling --plugin FILE --model NAME``.
+
+    The function takes ``x = clean + sigma * noise`` of shape (n, *shape) and ``sigma`` of shape (n,), and returns its
+    estimate of ``clean``, as EDM's networks do. A conditional model takes a third argument: the trial's ``prompt``, or
+    "" for the unconditional estimate.
+
+    Args:
+        shape: The shape of one sample. (1, H, W) and (3, H, W) are images in [-1, 1].
+        sigma_min: The lowest noise level at which samplers call the function; at most 0.05.
+        sigma_max: The noise level at which they start; at least 2.
+        decode: For a model of latents, a function that maps latents (n, *shape) to images (n, C, H, W) in [-1, 1].
+
+    Returns:
+        A decorator, which returns the function unchanged.
+    """
+    sizes = tuple(checks.count("each size in shape", size, 1) for size in shape)
+    checks.positive("sigma_min", sigma_min, most=_MAX_SIGMA_MIN)
+    checks.at_least("sigma_max", sigma_max, _MIN_SIGMA_MAX)
+
+    def decorate(function: F) -> F:
+        name = name_function("denoiser", function)
+        if not accepts_arguments(function, 2) and not accepts_arguments(function, 3):
+            raise BadParameter(f"{name} must take (x, sigma), or (x, sigma, prompt)")
+        levels = {"sigma_min": sigma_min, "sigma_max": sigma_max}
+        register_method("denoiser", OwnDenoiser(name=name, function=function, shape=sizes, decode=decode, **levels))
+        return function
+
+    return decorate
+
+
+def register_metric(function: Any = None, *, better: Literal["larger", "smaller"] | None = None) -> Any:
+    """Register a metric under the function's name. ``--set "*.metric=NAME"`` logs it for every sampler and control.
+
+    Args:
+        function: Maps the samples of a replication, (n, ...), to a number. Images come decoded, in about [-1, 1].
+        better: Whether "larger" or "smaller" values are better, as in ``@register_metric(better="larger")``. Without a
+            direction, no sampler is called better by this metric.
+
+    Returns:
+        The function, unchanged; or a decorator, if no function is given.
+    """
+    if function is None:
+        return partial(register_metric, better=better)
+    if better is not None:
+        checks.choice("better", better, ("larger", "smaller"))
+    metric = SampleMetric(name=name_function("metric", function), function=function, better=better)
+    if not accepts_arguments(function, 1):
+        raise BadParameter(f"{metric.name} must take one argument, the samples")
+    register_method("metric", metric)
+    return function

@@ -1,0 +1,71 @@
+"""Models with other noise levels than their own: a user's denoiser, and a pipeline whose last levels are unusable."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from bandits.neural.errors import ShapeError
+from bandits.neural.pipelines.schedule import Schedule, interpolate_alphas
+
+from ..denoisers import OwnDenoiser
+
+_LEVELS = 1000  # of a denoiser, as in DDPM
+_MAX_SIGMA = 1000  # a step from above multiplies the error of predicted noise so much that samples explode
+_PIPELINE_STEPS = 50  # the default of diffusers' DDIM and Stable Diffusion pipelines
+
+
+class DenoiserEps:
+    """A user's denoiser as a model of noise. Between its extreme noise levels, the betas are linear, as in DDPM."""
+
+    def __init__(self, denoiser: OwnDenoiser) -> None:
+        first, total = (math.log1p(sigma**2) for sigma in (denoiser.sigma_min, denoiser.sigma_max))
+        alphas = np.exp(-np.linspace(first, 2 * total / _LEVELS - first, _LEVELS).cumsum())
+        self.schedule = Schedule(tuple(alphas.tolist()))
+        self._alphas = torch.from_numpy(alphas)
+        self._denoiser = denoiser
+
+    def eps(self, z: Tensor, t: Tensor, cond: str = "") -> Tensor:
+        """Predict the noise in z (n, ...) at the indices t (n,), given a prompt."""
+        alpha = interpolate_alphas(self._alphas.to(z.device), t).view(-1, *[1] * (z.dim() - 1))
+        sigma = (1 / alpha - 1).sqrt().to(z)
+        x = z / alpha.sqrt().to(z)
+        clean: Tensor = self._denoiser.function(x, sigma.flatten(), *[cond] * self._denoiser.takes_prompt)
+        if not isinstance(clean, Tensor) or clean.shape != x.shape:
+            returned = tuple(clean.shape) if isinstance(clean, Tensor) else type(clean).__name__
+            raise ShapeError(f"{self._denoiser.name} must return a tensor like x, {tuple(x.shape)}, got {returned}")
+        return (x - (clean if z.requires_grad else clean.detach()).to(x)) / sigma
+
+
+class _LowerStart:
+    """A pipeline with as many noise levels as before, which end at its index ``start``."""
+
+    def __init__(self, pipeline: Any, start: int) -> None:
+        alphas = torch.tensor(pipeline.schedule.alphas, dtype=torch.float64)
+        indices = torch.linspace(0, start, len(alphas), dtype=torch.float64)
+        self.schedule = Schedule(tuple(interpolate_alphas(alphas, indices).tolist()))
+        self.unet = pipeline.unet
+        self._pipeline = pipeline
+        self._stride = start / (len(alphas) - 1)
+
+    def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Any:
+        return self._pipeline.eps(z, t * self._stride, cond)
+
+
+def start_like_pipeline(model: Any) -> Any:
+    """Return a model that starts where its pipeline starts with 50 steps, if its last noise level is unusable.
+
+    That is the case for a network that predicts noise under the cosine schedule. Other models are returned unchanged.
+    """
+    if model.schedule.alphas[-1] > 1 / (1 + _MAX_SIGMA**2):
+        return model
+    scheduler = model.pipeline.scheduler
+    if scheduler.config.get("prediction_type", "epsilon") != "epsilon":
+        return model
+    scheduler = type(scheduler).from_config(scheduler.config)
+    scheduler.set_timesteps(min(_PIPELINE_STEPS, len(model.schedule)))
+    return _LowerStart(model, int(scheduler.timesteps[0]))
