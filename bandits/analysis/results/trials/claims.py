@@ -315,7 +315,8 @@ def _describe_outcomes(outcomes: Sequence[Outcome]) -> str:
         sentence = f"{subject} and {other} are not separated on any of {tasks}"
 
     if len(metrics := Counter(outcome.metric for outcome in outcomes)) > 1:
-        return f"{sentence}, by {join_names([f'{name} on {n}' for name, n in metrics.items()], 'and')}"
+        deciding = [f"{name} decides {count(n, 'task')}" for name, n in metrics.items()]
+        return f"{sentence}; {join_names(deciding, 'and')}"
     if len(outcomes) > _MAX_TASKS_IN_NUMBERS:
         return sentence
     gains = ", ".join(f"{gain_text(asdict(outcome.gain))} ({outcome.task_name})" for outcome in outcomes)
