@@ -156,6 +156,7 @@ def _describe_backend(backend: str, queue: TaskQueue, workers: int) -> str:
 
 def _choose_ray_task(queue: TaskQueue, workers: int, ray: RayBackend) -> Task | None:
     """Hand out GPU tasks first, until one of them waits. Later tasks are then sized by what the earlier ones took."""
+    queue.ray_size = (ray.gpus, ray.cores)
     shares = [task.job.gpus for task, _ in queue.running.values() if task.job.gpus]
     taken = sum(share for share in shares if share <= ray.gpus)  # a larger task waits for a node that has room
     has_room = taken <= ray.gpus and len(shares) < max(ray.cores, 1)  # Ray reserves no core for a GPU task

@@ -66,7 +66,12 @@ class _Backlog:
         """Predicted core seconds of the replications that were not handed out yet."""
         if self.estimate is None:
             return 0.0
-        return sum(count for _, count in self.ranges) * self.estimate.seconds
+        return self.predict_seconds(self.estimate.seconds)
+
+    def predict_seconds(self, guess: float) -> float:
+        """Return `seconds`, where a replication takes ``guess`` seconds unless its time was measured."""
+        each = self.estimate.seconds if self.estimate and self.estimate.measured else guess
+        return sum(count for _, count in self.ranges) * each
 
 
 class TaskQueue:
@@ -82,6 +87,7 @@ class TaskQueue:
         stalled: An event that the backend sets while there are no cores for the tasks that were handed out.
         compiling: Keys of the running tasks that are compiling now, as far as the backend knows.
         forecast: The measured costs, for a progress display.
+        ray_size: The GPUs and the cores of Ray, which the backend keeps up to date.
     """
 
     def __init__(self, missing: Iterable[tuple[Job, Ranges]], time_limit: float | None = None) -> None:
@@ -106,6 +112,7 @@ class TaskQueue:
         self.stalled = Event()
         self.compiling: set[object] = set()
         self.forecast = Forecast()
+        self.ray_size = (0.0, 0)
 
     def add(self, job: Job) -> None:
         """Add a job that is not in the queue. The job is not profiled: all its replications are one task."""
@@ -256,7 +263,7 @@ class TaskQueue:
         if ready:
             # A job may crash or hang, so until its first success it gets only one worker while there is other work.
             backlog = min(ready, key=lambda backlog: backlog.running > 0 and not backlog.has_succeeded)
-            return self._split_off_task(backlog, workers)
+            return self._split_off_task(backlog, workers, ready)
         return None
 
     def _make_profiling_task(self, unstarted: list[_Backlog]) -> Task:
@@ -274,18 +281,19 @@ class TaskQueue:
         backlog.running += 1
         return Task(backlog.job, *backlog.ranges[0], measure=True, limit=self._choose_time_limit(0.0))
 
-    def _split_off_task(self, backlog: _Backlog, workers: int) -> Task:
-        """Cut the next task off the remaining replications of a measured job."""
+    def _split_off_task(self, backlog: _Backlog, workers: int, ready: list[_Backlog]) -> Task:
+        """Cut the next task off the remaining replications of a measured job, which is one of the ``ready`` jobs."""
         assert backlog.estimate is not None
         target = choose_task_seconds(self.seconds, workers)
-        first, count = backlog.ranges.pop(0)
+        first, count = backlog.ranges[0]
         estimate = keep_batches_wide(backlog.estimate, workers)
+        most = count
         if (least := self._count_worth_starting(backlog)) > 1:
             estimate = replace(estimate, least=max(estimate.least, least))
             target = max(target, (least + 0.5) * estimate.seconds)
-        task = next(split_into_tasks(backlog.job, first, count, estimate, target))
-        if task.count < count:
-            backlog.ranges.insert(0, (first + task.count, count - task.count))
+            most = min(count, self._count_gpu_share(backlog, ready))
+        task = next(split_into_tasks(backlog.job, first, most, estimate, target))
+        backlog.ranges[:1] = [(first + task.count, count - task.count)] if task.count < count else []
 
         backlog.running += 1
         if not backlog.estimate.measured:  # a guess is no ground for ending a task
@@ -308,6 +316,20 @@ class TaskQueue:
         if self._time_limit is not None:  # a task can be twice as long as wanted, and predictions err
             allowed = min(allowed, (self._time_limit - backlog.start_seconds) / (4 * estimate.seconds))
         return min(math.ceil(wanted / estimate.grain), int(allowed / estimate.grain)) * estimate.grain
+
+    def _count_gpu_share(self, backlog: _Backlog, ready: list[_Backlog]) -> int:
+        """Return the most replications that a GPU task may take, so that the other GPUs do not idle meanwhile.
+
+        As in guided self-scheduling, a task gets its GPU's share of the work that is left in the ``ready`` jobs. The
+        share is longer by half a start, which saves the starts of several tiny tasks at the end.
+        """
+        estimate = backlog.estimate
+        assert estimate is not None
+        gpus, cores = self.ray_size
+        slots = max(min(gpus / (backlog.job.gpus or 1.0), cores), 1)
+        left_s = sum(other.predict_seconds(estimate.seconds) for other in ready)
+        share_s = left_s / slots + backlog.start_seconds / 2
+        return math.ceil(share_s / estimate.seconds / estimate.grain) * estimate.grain
 
     def _choose_time_limit(self, seconds: float) -> float:
         """Return the time limit of a task that is predicted to take ``seconds``."""

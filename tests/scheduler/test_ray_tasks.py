@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import heapq
 import pickle
 import threading
 import time
@@ -132,6 +133,48 @@ def test_users_trial_shows_the_size_of_its_files_first():
 
 def test_longer_tasks_stay_within_the_time_limit():
     assert 1 < max(list_task_sizes(Nap(), time_limit=60.0)) < (60 - 8) / 2.5 / 2
+
+
+def play_on_gpus(jobs, gpus: int, start: float, *, is_start_reported: bool = True) -> tuple[float, int]:
+    """Play jobs on paper, each task in a new process. Return the time of the run, and the number of its tasks."""
+    queue = TaskQueue([(job, [(0, job.replications)]) for job in jobs])
+    ray = SimpleNamespace(gpus=gpus, cores=8 * gpus)
+    now = 0.0
+    n_tasks = 0
+    waiting, running = [], []
+    while queue:
+        waiting += iter(lambda: _choose_ray_task(queue, ray.cores, ray), None)
+        while waiting and len(running) < gpus / jobs[0].gpus:
+            task = waiting.pop(0)
+            n_tasks += 1
+            heapq.heappush(running, (now + start + (not task.measure) * task.job.seconds * task.count, n_tasks, task))
+
+        now, _, task = heapq.heappop(running)
+        result = Result(task, b"", task.job.seconds * task.count)
+        if task.measure:
+            result = Result(task, None, estimate=task.job.estimate())
+        queue.settle(replace(result, start_seconds=start if is_start_reported else 0.0))
+    return now, n_tasks
+
+
+@pytest.mark.parametrize("start", [3.0, 30.0])
+@pytest.mark.parametrize(("gpus", "share"), [(2, 1.0), (3, 1.0), (8, 1.0), (2, 0.25)])
+@pytest.mark.parametrize(("replications", "seconds"), [(10, 20.0), (21, 10.0), (100, 3.0)])
+def test_no_gpu_idles_while_another_has_a_long_task(replications, seconds, gpus, share, start):
+    jobs = [Nap(replications=replications, seconds=seconds, gpus=share)]
+
+    grouped, _ = play_on_gpus(jobs, gpus, start)
+    ungrouped, _ = play_on_gpus(jobs, gpus, start, is_start_reported=False)
+
+    assert grouped <= 1.1 * ungrouped
+
+
+def test_trial_stays_whole_while_other_trials_keep_the_gpus_busy():
+    jobs = [Nap(f"trial {number}", replications=8, seconds=5.0) for number in range(30)]
+
+    _, n_tasks = play_on_gpus(jobs, 3, 9.0)
+
+    assert 2 * len(jobs) < n_tasks <= 2 * len(jobs) + 6, "a measurement and a task each; only the last trials are split"
 
 
 def test_loading_a_model_counts_as_starting():
