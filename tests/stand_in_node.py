@@ -56,7 +56,7 @@ def _serve(connection, node: StandInNode, *arguments) -> None:
         _hide(node.hidden)
 
     hash_file = inputs.hash_file
-    inputs.hash_file = lambda file: "edited" if file.name in node.edited else hash_file(file)
+    inputs.hash_file = lambda file, **how: "edited" if file.name in node.edited else hash_file(file, **how)
     ray_relay._leave_current_folder = lambda: os.chdir(node.folder)
     ray_relay._connect_to_ray = lambda *how: None
     sys.modules["ray"] = SimpleNamespace(

@@ -325,15 +325,12 @@ def merge(
 
     Example: bandits merge results/part-* --out results/whole
     """
+    from ..io.store.run_folder import RunFolder
     from ..runs.merge import merge as merge_runs
 
-    skipped: list[str] = []
-    destination = out if "://" in out else Path(out)
-    merged = merge_runs(runs, destination, skipped.append)
-    for line in skipped:
-        remark(line)
+    merged = merge_runs(runs, out if "://" in out else Path(out), remark)
 
-    parts = count(len(runs) - len(skipped), "part")
+    parts = count(sum(not RunFolder(run).is_unstarted() for run in runs), "part")
     extent = f"{parts}, {merged.replications:,} replications of {len(merged.cells)} cells"
     say(f"run     {merged.place}  ({extent})")
     if merged.missing:

@@ -22,7 +22,8 @@ from typing import Any, cast
 
 from ..behaviour import Behaviour
 from ..io.plugins.files import plugins
-from ..io.plugins.sources import Source
+from ..io.plugins.secret_digests import are_digests_equal, key_digest
+from ..io.plugins.sources import Source, hash_code
 from ..io.store.run_entries import DefinitionEntry, SourceEntry
 from ..io.store.run_folder import RunFolder
 from ..io.store.run_record import RunRecord
@@ -84,7 +85,7 @@ class PresentCode:
             {
                 "kind": kind,
                 "name": name,
-                "fingerprint": state.fingerprint,
+                "fingerprint": key_digest(state.fingerprint) if state.has_secret else state.fingerprint,
                 "sources": [source.sha256 for source in state.sources],
                 "cells": keys[kind, name],
             }
@@ -193,7 +194,7 @@ class StoredCode:
         The fingerprint of a plain class covers its adapter, which differs between releases. For another release the
         files decide, and then the replay that every part of such a run gets.
         """
-        if entry["fingerprint"] == state.fingerprint:
+        if are_digests_equal(entry["fingerprint"], state.fingerprint):
             return True
         files = {source.sha256 for source in state.sources if source.folder != NOTEBOOK}
         registered = None if entry["kind"] == CLASS else find(cast(Kind, entry["kind"]), entry["name"])
@@ -210,6 +211,17 @@ def copy_sources(source: RunFolder, target: RunFolder) -> None:
         if _is_copy(entry["copy"]):
             with suppress(FileNotFoundError):
                 target.write(entry["copy"], source.read(entry["copy"]))
+
+
+def hash_copies(folder: RunFolder, record: RunRecord) -> dict[str, str]:
+    """Return the `hash_code` of the stored sources that have the line endings of Windows, by their hash in run.json."""
+    hashes = {}
+    for entry in record.sources:
+        if _is_copy(entry["copy"]):
+            with suppress(FileNotFoundError):
+                if b"\r\n" in (text := folder.read(entry["copy"])):
+                    hashes[entry["sha256"]] = hash_code(text)
+    return hashes
 
 
 def _get_path(source: Source) -> str | None:

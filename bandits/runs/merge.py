@@ -20,13 +20,7 @@ import pyarrow.compute as pc
 
 from ..analysis.results.cells import CellInfo, read_facts
 from ..analysis.results.grouping import group_by
-from ..analysis.results.several_runs import (
-    combine_records,
-    find_equivalent_release,
-    join_cells,
-    plugin_hashes,
-    union,
-)
+from ..analysis.results.several_runs import combine_records, join_cells, union
 from ..analysis.results.versions import infer_versions, normalise_stored_spec
 from ..errors import RunFolderError
 from ..io.store.parts import encode, identify_part, missing_ranges, read_table_metadata, trim_overlaps
@@ -35,8 +29,8 @@ from ..io.store.run_record import RunRecord
 from ..scheduler.run_jobs import total_timing
 from ..simulation.specs import compute_key
 from .code_record import copy_sources
+from .part_comparison import compare_parts
 from .result_files import unpack_result_files
-from .staleness import list_run_inputs
 
 _MAY_DIFFER = {"agents", "environments", "replications", "seed", "summary", "release"}
 _MAY_DIFFER |= {"trials", "against", "about"}  # in the paths of their data; the keys of trials are compared instead
@@ -80,17 +74,23 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     Args:
         places: Run folders of the parts.
         out: The new run folder.
-        say: Gets a line for each part that is skipped, because its job ended before writing run.json.
+        say: Gets a line for each part that is skipped, because its job ended before writing run.json, and a warning
+            if the parts have read different files, environment variables or packages.
 
     Raises:
         RunFolderError: There is nothing to merge, the runs do not belong together, or the folder cannot be written.
     """
     runs = {folder: folder.read_record() for folder in _list_started_runs(places, say)}
     _check_compatible(runs)
-    _check_inputs(runs)
+    differences = compare_parts(runs)
     is_neural = next(iter(runs.values())).is_neural
     record, table, sources = _join_trials(runs, say) if is_neural else _join_simulations(runs, say)
     rows = table.to_pylist()
+
+    for difference in differences:
+        say(difference)
+    if notes := union([*(run.notes for run in runs.values()), differences]):
+        record.notes = notes
 
     merged = RunFolder.create(out, record.name, record.with_status("running").entries, table)
     with merged.locked():
@@ -130,7 +130,6 @@ def _join_trials(runs: Mapping[RunFolder, RunRecord], say: Callable[[str], objec
     record = _merge_records(list(runs.values()), dict(zip(keys, keys, strict=True)))
     record.declaration = runs[longest].declaration
     record.devices = union(run.devices for run in runs.values())
-    record.notes = union(run.notes for run in runs.values())
     return _Joined(record, table, {(key, 0): key for key in keys})
 
 
@@ -177,7 +176,7 @@ def _check_compatible(runs: Mapping[RunFolder, RunRecord]) -> None:
     if not runs:
         raise RunFolderError("no run folders were given: name those to merge, for example results/part-*")
 
-    reference = max(runs, key=lambda folder: len(plugin_hashes(runs[folder])))  # others may not need every plug-in
+    reference = next(iter(runs))
     expected = _get_shared_settings(runs[reference])
     for folder, record in runs.items():
         if record.is_search:
@@ -202,29 +201,6 @@ def _check_compatible(runs: Mapping[RunFolder, RunRecord]) -> None:
                 "any runs together"
             )
 
-        same_version = find_equivalent_release(record) == find_equivalent_release(runs[reference])
-        same_files = plugin_hashes(record) <= plugin_hashes(runs[reference])
-        if not (same_version and (same_files or _have_same_code(list(runs.values())))):
-            raise RunFolderError(
-                f"{folder.place} and {reference.place} were played by different code: a plug-in has changed between "
-                "them, or their releases of bandits log other numbers. Repeat one of the runs with the code of "
-                "the other"
-            )
-
-
-def _check_inputs(folders: Iterable[RunFolder]) -> None:
-    """Refuse runs whose code has read different contents from one file."""
-    first_reads: dict[str, tuple[str, RunFolder]] = {}
-    for folder in folders:
-        for kind, name, state in list_run_inputs(folder):
-            if kind != "file" or not state:
-                continue
-            first_state, first_folder = first_reads.setdefault(name, (state, folder))
-            if first_state != state:
-                raise RunFolderError(
-                    f"{name} changed between {first_folder.place} and {folder.place}: repeat one of them"
-                )
-
 
 def _warn_of_unknown_parents(
     cells: Sequence[CellInfo], runs: Mapping[str, RunRecord], say: Callable[[str], object]
@@ -240,14 +216,6 @@ def _warn_of_unknown_parents(
                     f"{releases} releases have played {name}. If it inherits from a built-in {kind}, their rules may "
                     "differ: check the merged run with 'bandits verify'"
                 )
-
-
-def _have_same_code(runs: Sequence[RunRecord]) -> bool:
-    """Return whether all runs record the same fingerprint for each of the user's agents and environments."""
-    if not all(record.has_code_record for record in runs):
-        return False
-    states = {(code["kind"], code["name"], code["fingerprint"]) for record in runs for code in record.user_code}
-    return len(states) == len({state[:2] for state in states}) and all(state[2] for state in states)
 
 
 def _get_shared_settings(record: RunRecord) -> dict[str, Any]:

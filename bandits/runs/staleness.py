@@ -12,7 +12,7 @@ machine code while the others were right, so every part is checked.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache, cached_property
 from typing import Any
 
@@ -168,8 +168,12 @@ class StalenessCheck:
 
 def list_run_inputs(folder: RunFolder) -> list[tuple[str, ...]]:
     """Return the inputs of all cells of a run, each once."""
-    parts = [part for key in sorted(folder.logged_cells()) for part in folder.listed(key)]
-    return list({tuple(entry): None for part in parts for entry in folder.read_part_metadata(part).get("inputs", ())})
+    return list({tuple(entry): None for metadata in iter_part_metadata(folder) for entry in metadata.get("inputs", ())})
+
+
+def iter_part_metadata(folder: RunFolder) -> Iterator[Mapping[str, Any]]:
+    """Yield the metadata of each log file of a run."""
+    return (folder.read_part_metadata(part) for key in sorted(folder.logged_cells()) for part in folder.listed(key))
 
 
 def list_names(spec: Spec) -> set[str]:

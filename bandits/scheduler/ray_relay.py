@@ -33,6 +33,7 @@ import numpy as np
 
 from ..checkout import CHECKOUT
 from ..errors import BackendLost, UsageError
+from ..io.plugins.secret_digests import use_driver_key
 from ..io.plugins.user_code import UserCode
 from ..io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
 from ..version import __version__
@@ -78,6 +79,12 @@ class GpuCount(NamedTuple):
     gpus: float
 
 
+class LocalSession(NamedTuple):
+    """The log folder of a Ray that the relay has started."""
+
+    folder: Path
+
+
 def relay(connection: Connection, address: str | None, workers: int, code: UserCode, setup: DriverSetup | None) -> None:
     """Connect to Ray, and serve the driver until it closes the connection.
 
@@ -96,6 +103,8 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
     try:
         session_folder = _connect_to_ray(ray, address, workers)
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver handles this signal by closing the connection
+        if session_folder is not None:
+            outbox.send(LocalSession(Path(session_folder)))
         dispatcher = _Dispatcher(ray, outbox, code, setup)
         while True:
             dispatcher.watch_resources()
@@ -115,8 +124,8 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
     finally:
         outbox.close()  # the outbox may still be reading rows from Ray's memory
         ray.shutdown()
-        if session_folder is not None:  # where Ray has died, the relay does not come here, and the logs stay
-            _remove_session(Path(session_folder))
+        if session_folder is not None:  # the driver does the same, but may be gone
+            remove_session(Path(session_folder))
 
 
 def report_gpus(connection: Connection, address: str) -> None:
@@ -339,6 +348,7 @@ def execute_on_node(
     job, fingerprint = pickle.loads(packed_job)
     files = node = None
     if setup is not None:
+        use_driver_key(setup.digest_key)
         misses = sum(content is None for content in contents)
         files = DriverFiles(dict(zip(states, contents, strict=True)), misses < _MAX_MISSES, states)
         node = Node(setup, fingerprint)
@@ -373,7 +383,7 @@ def _leave_current_folder() -> None:
     os.chdir(CHECKOUT or os.sep)
 
 
-def _remove_session(folder: Path) -> None:
+def remove_session(folder: Path) -> None:
     """Remove a Ray session's logs and the link to them: Ray would not replace a dangling link."""
     with suppress(OSError):
         if (latest := folder.with_name("session_latest")).resolve() == folder.resolve():

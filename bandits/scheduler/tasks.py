@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..errors import BanditsError, in_one_line
+from ..io.plugins.comparison import list_reads
 from ..io.plugins.recorder import get_recorder
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..io.store.parts import encode, identify_part
@@ -70,7 +71,10 @@ class Task:
         try:
             code.load()
             if recorder := get_recorder():
-                recorder.begin_cell(self.job.user_code, self.job.user_parameters)
+                definitions = self.job.user_code  # may import modules
+                if self.node is not None:
+                    recorder.accept_import_variables()
+                recorder.begin_cell(definitions, self.job.user_parameters)
             if self.node is not None:
                 self.node.check_data(self.job)
         except BanditsError as error:
@@ -111,6 +115,9 @@ class Task:
             metadata["inputs"] = list(node_inputs)
         elif recorder and self.job.user_code:
             metadata["inputs"] = recorder.list_inputs()
+        if recorder and self.job.user_code:
+            reads = list_reads(recorder, self.job.user_parameters).values()
+            metadata["compared_inputs"] = [read[:-1] for read in reads]  # without `Read.file`
         data = encode(output.rows, metadata | part)
         tensors = None if output.tensors is None else encode(output.tensors, part)
         record = make_record(node_inputs) if self.node else None

@@ -161,12 +161,3 @@ def test_copied_project_tracks_the_copied_inputs(bandits, choose_arm, monkeypatc
     bandits("run", "--plugin", plugin, *RUN[3:])
 
     assert list_regrets() == [1, 0]
-
-
-def test_parts_that_read_different_data_are_not_merged(bandits, choose_arm):
-    write_agents(READERS["json"], "0")
-    for arm in (0, 1):
-        choose_arm(arm)
-        bandits(*RUN[:-1], f"part{arm}", "--part", f"{arm + 1}/2")
-
-    assert "arm.txt changed between" in bandits("merge", "part0", "part1", "--out", "out").err

@@ -14,6 +14,7 @@ from stand_in_node import ADDRESS, StandInNode
 from bandits import load, load_plugin
 from bandits.io.plugins import inputs
 from bandits.io.store.run_folder import RunFolder
+from bandits.runs.staleness import iter_part_metadata
 
 pytestmark = pytest.mark.filterwarnings("always::UserWarning")
 
@@ -203,7 +204,7 @@ def test_trial_with_other_images_fails(lab, tmp_path):
 
 @pytest.mark.slow
 def test_file_in_the_home_folder_is_compared_with_the_drivers(lab, monkeypatch):
-    lab.put("gap.txt", "0.5", "0.1")
+    lab.put("gap.txt", "0.5")
     monkeypatch.setenv("HOME", str(lab.driver))
     lab.node.variables = {"HOME": str(lab.node.folder / "home")}
     lab.put("home/gap.txt", None, "0.2")
@@ -211,7 +212,7 @@ def test_file_in_the_home_folder_is_compared_with_the_drivers(lab, monkeypatch):
 
     assert (lab.run().code, lab.regret) == (0, 20)
     (warning,) = lab.warnings
-    assert "gap.txt" in warning
+    assert warning.startswith(f"{lab.driver / 'gap.txt'} differs")
 
 
 @pytest.mark.parametrize(
@@ -221,18 +222,105 @@ def test_file_in_the_home_folder_is_compared_with_the_drivers(lab, monkeypatch):
         pytest.param("data", 'Path(source, "gap.txt").read_text()', marks=pytest.mark.slow),
     ],
 )
-def test_older_declared_data_fail_the_cell(lab, source, gap):
+def test_older_file_that_a_parameter_names_gets_a_warning(lab, source, gap):
+    """The file may be a cache, which each machine fills for itself."""
     lab.put("data/gap.txt", "0.5", "0.1")
     lab.write(gap, source=source)
 
-    failed = lab.run()
-
-    assert failed.code == 1
-    assert f"gap.txt differs between the node {NODE} and the driver: copy the driver's data" in failed.err
-    assert not RunFolder("run").logged_cells()
+    assert (lab.run().code, lab.regret) == (0, 10)
+    (warning,) = lab.warnings
+    assert f"gap.txt differs between the node {NODE} and the driver, so results may differ: copy" in warning
 
     lab.put("data/gap.txt", None, "0.5")
-    assert (lab.command("resume", "run", "--ray-address", ADDRESS).code, lab.regret) == (0, 50)
+    assert (lab.run().code, lab.regret) == (0, 50)
+
+
+@pytest.mark.slow
+def test_cache_of_many_files_gets_one_warning(lab):
+    """A cache of joblib also holds source files, which nothing runs."""
+    for number in range(9):
+        lab.put(f"cache/{number}.py", "driver", "node")
+    lab.write('len([file.read_text() for file in Path(source).glob("*.py")]) / 10', source="cache")
+
+    assert (lab.run().code, lab.regret) == (0, 90)
+    (warning,) = lab.warnings
+    assert "and 6 more differ" in warning
+
+
+@pytest.mark.parametrize(
+    ("on_node", "status"), [(b"GAP = 0.5\r\n", 0), pytest.param(b"GAP = 0.1\n", 1, marks=pytest.mark.slow)]
+)
+def test_source_that_a_cell_runs_may_differ_only_in_line_endings(lab, on_node, status):
+    (lab.driver / "gaps.py").write_bytes(b"GAP = 0.5\n")
+    (lab.node.folder / "gaps.py").write_bytes(on_node)
+    lab.write('runpy.run_path("gaps.py")["GAP"]', "import runpy")
+
+    played = lab.run()
+
+    assert (played.code, lab.warnings) == (status, [])
+    if status:
+        assert "gaps.py differs" in played.err
+    else:
+        assert len(lab.update().json["kept"]) == 1
+
+
+@pytest.mark.parametrize(
+    ("statement", "on_driver", "on_node"),
+    [
+        ('os.environ.setdefault("GAP", "0.3")', None, None),
+        pytest.param('os.environ.setdefault("GAP", "0.3")', "0.3", None, marks=pytest.mark.slow),
+        pytest.param('os.environ["GAP"] = "0.3"', "0.7", "0.9", marks=pytest.mark.slow),
+    ],
+)
+def test_variable_that_the_cell_sets_is_no_difference(lab, monkeypatch, statement, on_driver, on_node):
+    if on_driver:
+        monkeypatch.setenv("GAP", on_driver)
+    lab.node.variables = {"GAP": on_node}
+    lab.write("read_gap()", f'def read_gap(): {statement}; return os.environ["GAP"]')
+
+    assert (lab.run().code, lab.regret, lab.warnings) == (0, 30, [])
+    assert len(lab.update().json["kept"]) == 1
+
+
+@pytest.mark.slow
+def test_default_in_place_of_the_drivers_value_is_named(lab, monkeypatch):
+    monkeypatch.setenv("GAP", "0.7")
+    lab.node.variables = {"GAP": None}
+    lab.write('os.environ.setdefault("GAP", "0.3")')
+
+    assert (lab.run().code, lab.regret) == (0, 30)
+    (warning,) = lab.warnings
+    assert warning.startswith("$GAP differs")
+    assert (lab.update().code, lab.regret) == (0, 70)
+
+
+@pytest.mark.parametrize(("on_node", "n_warnings"), [("4711", 0), pytest.param("1234", 1, marks=pytest.mark.slow)])
+def test_node_with_its_own_signing_key_compares_a_secret(lab, monkeypatch, on_node, n_warnings):
+    monkeypatch.setenv("DB_PASSWORD", "4711")
+    lab.node.variables = {"DB_PASSWORD": on_node, "XDG_STATE_HOME": str(lab.node.folder)}
+    lab.write('len(os.environ["DB_PASSWORD"]) / 10')
+
+    assert (lab.run().code, len(lab.warnings)) == (0, n_warnings)
+    assert inputs.hash_value(on_node) not in repr(list(iter_part_metadata(RunFolder("run"))))
+    assert len(lab.update().json.get("kept", ())) == 1 - n_warnings
+
+
+@pytest.mark.parametrize(
+    "gap",
+    [
+        "Path(SHARED).read_text()",
+        pytest.param("Path.home() and Path(source).read_text()", marks=pytest.mark.slow),
+    ],
+)
+def test_shared_file_in_the_nodes_home_is_the_same_file(lab, monkeypatch, gap):
+    lab.put("data/gap.txt", "0.1", "0.5")
+    shared = str(lab.node.folder / "data/gap.txt")
+    monkeypatch.setenv("HOME", str(lab.driver))
+    lab.node.variables = {"HOME": str(lab.node.folder)}
+    lab.write(gap, f"SHARED = {shared!r}", source=shared if "source" in gap else "")
+
+    assert (lab.run().code, lab.regret, lab.warnings) == (0, 50, [])
+    assert len(lab.update().json["kept"]) == 1
 
 
 def test_older_agent_fails_only_its_own_cell(lab):
@@ -303,6 +391,17 @@ def test_agent_from_an_older_package_fails(lab, lab_package):
 
     assert failed.code == 1
     assert f"{Path('labpack/arms.py')} differs between the node" in failed.err
+
+
+@pytest.mark.slow
+def test_package_with_other_line_endings_is_the_same_code(lab, lab_package):
+    for file in (lab.driver / "site-packages/labpack").glob("*.py"):
+        (lab.node.packages / "labpack" / file.name).write_text(file.read_text(), newline="\r\n")
+    lab.put("plugin.py", "import labpack.agents")
+
+    played = lab.run(*BUILT_IN[:3], "of_the_lab", "--horizon", 20, "--plugin", "plugin.py")
+
+    assert (played.code, lab.warnings) == (0, [])
 
 
 @pytest.mark.slow

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from ...errors import RunFolderError
 from ...io.plugins.inputs import hash_value, read_stamp, read_state
+from ...io.plugins.secret_digests import are_digests_equal
 from ...io.store.run_folder import RunFolder
 from .mentions import Mentions, list_matches, parse_python
 
@@ -49,7 +50,7 @@ class InputCheck:
             return
 
         for kind, current in self._states.items():
-            if changed := [name for name, previous in stored[kind].items() if current.get(name, previous) != previous]:
+            if changed := [name for name, previous in stored[kind].items() if _has_changed(current, name, previous)]:
                 raise RunFolderError(
                     f"{changed[0]} has changed since the search in {folder.place} began, so old and new tries cannot "
                     f"be ranked together: choose a new folder. If no value changes, remove {folder.place}/{INPUTS}"
@@ -89,10 +90,16 @@ class InputCheck:
 
     def _write(self) -> None:
         current = self._find_mentions().objects
+        kept = self._states["objects"].items()
         self._states["objects"] = {
-            name: previous for name, previous in self._states["objects"].items() if current.get(name) == previous
+            name: old for name, old in kept if name in current and not _has_changed(current, name, old)
         }
         self._folder.write(INPUTS, json.dumps(self._states, indent=1).encode())
+
+
+def _has_changed(current: dict[str, str | None], name: str, previous: str | None) -> bool:
+    """Return whether an input has another state. A secret that another user has recorded cannot be compared."""
+    return are_digests_equal(previous, current.get(name, previous)) is False
 
 
 def _hash_paths(pattern: str) -> str | None:
@@ -111,4 +118,4 @@ def _describe_path(path: Path) -> object:
         return [read_state("folder", folder) for folder in folders]
     if path.suffix == ".py" and (tree := parse_python(path.read_bytes())):
         return ast.unparse(tree)
-    return read_state("file", str(path))
+    return read_state("file", str(path), raw=True)

@@ -25,6 +25,7 @@ from types import CellType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from ...io.plugins.fingerprint import fingerprint
+from ...io.plugins.secret_digests import key_digest
 from ...io.plugins.sources import is_installed
 from .command import Command
 
@@ -76,7 +77,8 @@ class Mentions:
         """Take the fingerprint of data. Follow other objects by the attributes that the code names."""
         if isinstance(value, Number | PurePath | Sized | None) and not callable(value) and value is not os.environ:
             value_fingerprint = fingerprint(value)
-            self.objects.setdefault(name, value_fingerprint.digest)
+            digest = value_fingerprint.digest
+            self.objects.setdefault(name, key_digest(digest) if value_fingerprint.has_secret else digest)
             if isinstance(value, str | PurePath):
                 self._add_texts([str(value)])
             else:

@@ -24,6 +24,7 @@ import numpy as np
 
 from ...errors import in_one_line
 from ...numerics.compiled import Compiled
+from .secret_digests import list_secrets
 from .sources import is_installed, read_module_sources
 
 _log = logging.getLogger(__name__)
@@ -59,6 +60,7 @@ class Fingerprint(NamedTuple):
         installed: Names of the installed modules that the object refers to.
         texts: The object's strings and paths that look like file names.
         imports_by_name: Whether the object may import modules dynamically, as with ``import_module``.
+        has_secret: Whether the digest covers the value of a secret variable, so that only its keyed form may be stored.
     """
 
     digest: str | None
@@ -68,6 +70,7 @@ class Fingerprint(NamedTuple):
     installed: Set[str] = frozenset()
     texts: Set[str] = frozenset()
     imports_by_name: bool = False
+    has_secret: bool = False
 
 
 def fingerprint(target: Any) -> Fingerprint:
@@ -79,7 +82,7 @@ def fingerprint(target: Any) -> Fingerprint:
         digest = hasher.hash.hexdigest()
     except Exception as error:  # the target's dependencies may raise anything
         _log.info("%r has no fingerprint: %s", target, in_one_line(error))
-    references = hasher.names, hasher.installed, hasher.texts, hasher.imports_by_name
+    references = hasher.names, hasher.installed, hasher.texts, hasher.imports_by_name, hasher.has_secret
     return Fingerprint(digest, sorted(hasher.modules), sorted(hasher.files), *references)
 
 
@@ -94,6 +97,8 @@ class _Hasher:
         self.installed: set[str] = set()
         self.texts: set[str] = set()
         self.imports_by_name = False
+        self.has_secret = False
+        self._secrets = [repr(secret)[1:-1] for secret in list_secrets()]
         self._seen: dict[int, tuple[int, Any]] = {}  # by id: serial number, and the object, which keeps its id in use
 
     def add(self, value: Any) -> None:
@@ -104,7 +109,10 @@ class _Hasher:
             self.texts.add(str(value))
 
         if type(value) in _SCALARS:
-            self._write(repr(value).encode())
+            text = repr(value)
+            self._write(text.encode())
+            if type(value) in (str, bytes, int):
+                self.has_secret |= any(map(text.__contains__, self._secrets))
         elif type(value) is tuple:  # equal constants are one object or two, as the compiler likes
             self._add_all("tuple", value)
         elif type(value) in (set, frozenset):

@@ -15,6 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from .secret_digests import are_digests_equal, is_secret, key_digest
 from .sources import hash_file, locate_module
 
 _LARGE_FILE_BYTES = 2**28  # larger files are identified by size and time, which spares workers a second read
@@ -29,6 +30,7 @@ _MACHINE_VARIABLES = re.compile(
 )
 
 PATH_KINDS = ("file", "twin", "listing", "folder")
+VARIABLE_KINDS = ("variable", "default")
 
 
 class Input(NamedTuple):
@@ -37,6 +39,7 @@ class Input(NamedTuple):
     Attributes:
         kind: "file", "variable" or "package"; "listing" for the names in a folder; "folder" for the files in a folder;
             or "twin" for a file recorded again by its relative path, so that a copied project checks its own copy.
+            A "default" is a variable that was unset, and that the code has then set to the recorded state.
             A cluster's node adds each "module", and the "version" of each library, that is not the driver's.
         name: The path as given by the code, or the name of the variable, package or module.
         state: Hash of the content; None if the input did not exist.
@@ -59,20 +62,20 @@ class Change(NamedTuple):
     is_new_data: bool = False
 
 
-def read_state(kind: str, name: str) -> str | None:
-    """Return the present `Input.state`."""
-    if kind == "variable":
-        return hash_value(os.environ.get(name))
+def read_state(kind: str, name: str, *, raw: bool = False) -> str | None:
+    """Return the present `Input.state`. With ``raw``, line endings of source count, as in logs up to release 0.10.0."""
+    if kind in VARIABLE_KINDS:
+        return hash_variable(name, os.environ.get(name))
     with suppress(OSError, ValueError, ImportError):
         if kind == "package":
-            return hash_value(_describe_package(name))
+            return hash_value(_describe_package(name, raw))
         if kind == "version":
             return hash_value(importlib.metadata.version(name))
         if kind == "module":
             file = locate_module(name)
             return hash_value(hash_file(file)) if file.suffix == ".py" else None  # each machine may compile its own
         if kind in ("file", "twin"):
-            return hash_value(_describe_file(Path(name)))
+            return hash_value(_describe_file(Path(name), raw))
         paths = _list_folder(Path(name))
         if kind == "listing":
             return hash_value([path.name for path in paths])
@@ -108,14 +111,22 @@ def find_change(inputs: Iterable[Sequence[str]], read: Callable[[str, str], str 
     changes = []
     for kind, name, recorded in inputs:
         current = read(kind, name)
-        if current == recorded or (kind == "twin" and current is None):
+        is_same = are_digests_equal(recorded, current)
+        if is_same or (kind in ("twin", "default") and current is None):
             continue
-        if kind == "variable":
+        if is_same is None:
+            changes.append(Change(f"${name} was recorded with another signing key"))
+        elif kind in VARIABLE_KINDS:
             changes.append(Change(f"${name} changed", current is not None and not describes_machine(name)))
-        else:
+        elif recorded != read_state(kind, name, raw=True):
             is_edit = kind in ("file", "twin", "folder") and None not in (recorded, current)
             changes.append(Change(f"{Path(name).absolute().name} changed", is_edit))
     return max(changes, key=lambda change: change.is_new_data, default=None)
+
+
+def hash_variable(name: str, value: str | None) -> str | None:
+    """Return the `Input.state` of an environment variable with a value. The digest of a secret is keyed."""
+    return key_digest(hash_value(value)) if value and is_secret(name, value) else hash_value(value)
 
 
 def hash_value(value: object) -> str | None:
@@ -148,13 +159,13 @@ def _sample_file(path: Path) -> str:
     return digest.hexdigest()
 
 
-def _describe_file(path: Path) -> object:
+def _describe_file(path: Path, raw: bool) -> object:
     if path.stat().st_size >= _LARGE_FILE_BYTES:
         return read_stamp(path)
-    return hash_file(path) if path.is_file() else "no regular file"
+    return hash_file(path, raw=raw) if path.is_file() else "no regular file"
 
 
-def _describe_package(name: str) -> list[object] | None:
+def _describe_package(name: str, raw: bool) -> list[object] | None:
     """Describe the files of a package or subpackage, without importing it."""
     top, *subpackages = name.split(".")
     if (spec := importlib.util.find_spec(top)) is None:
@@ -170,4 +181,4 @@ def _describe_package(name: str) -> list[object] | None:
 
     if len(files) >= _LARGE_PACKAGE_FILES:
         return [file.stat().st_size for file in files]
-    return [_describe_file(file) for file in files]
+    return [_describe_file(file, raw) for file in files]

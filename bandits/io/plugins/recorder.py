@@ -31,8 +31,8 @@ from ..store.driver_files import DELIVERED
 from . import import_watch
 from .files import get_original, plugins
 from .fingerprint import Fingerprint, fingerprint
-from .inputs import Input, hash_value, read_stamp, read_state
-from .sources import is_installed, read_loaded_modules
+from .inputs import VARIABLE_KINDS, Input, hash_value, hash_variable, read_stamp, read_state
+from .sources import hash_code, is_installed, read_loaded_modules
 
 _EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "os.mkdir", "os.rename", "sqlite3.connect", DELIVERED})
 _PATH_TESTS = ("exists", "lexists", "isfile", "isdir")  # of os.path; on Windows, they do not call os.stat
@@ -46,19 +46,28 @@ _THREAD_POOLS = ("concurrent.futures.thread", "multiprocessing.pool")
 _IN_RUN_JSON = frozenset({"bandits", "numpy", "scipy", "numba", "pyarrow", "pandas"})  # run.json has their versions
 NEURAL_LIBRARY = "bandits.neural.methods"
 _SET_BY_SCHEDULER = ("CUDA_VISIBLE_DEVICES", "OMP_NUM_THREADS")
+_HOME_VARIABLES = ("HOME", "USERPROFILE")
 _CACHE_VARIABLES = ("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "TORCH_HOME", "TORCHINDUCTOR_CACHE_DIR")
 
 
 class Recorder:
-    """The reads of user code in this process."""
+    """The reads of user code in this process.
+
+    Attributes:
+        has_read_home: Whether the code has asked for the home folder, as by ``Path.home()``.
+        named_variables: The variables that were read by a function which spells out their name.
+    """
 
     def __init__(self) -> None:
+        self.has_read_home = False
+        self.named_variables: set[str] = set()
         self._variables = dict(os.environ)  # before the code sets any
+        self._assigned: set[str] = set()  # variables that the current cell has overwritten
         self._folder = Path.cwd()
         self._reads: dict[tuple[str, str, frozenset[str]], str | None] = {}  # first state, by kind, name and owners
         self._mentioned: dict[Path, tuple[int, int] | None] = {}  # size and time at the first mention
         self._opened: set[Path] = set()  # read for sure: a later change is an edit, and not the code's own output
-        self._used: set[Path] = set()  # opened, tested or run
+        self._run: set[Path] = set()  # source files
         self._delivered: dict[Path, str | None] = {}  # on a cluster: the states of files that came from the driver
         self._cell_start_ns = time.time_ns()
         self._files_per_folder = Counter[Path]()
@@ -85,6 +94,7 @@ class Recorder:
             self._folder = Path.cwd()
             self._cell_start_ns = time.time_ns()
             self._mentioned.clear()
+            self._assigned.clear()
             modules = (str(getattr(definition, "__module__", "")) for definition in definitions)
             self._user_packages = {module.partition(".")[0] for module in modules} - {"bandits"}
 
@@ -98,6 +108,11 @@ class Recorder:
                     if state := read_state("file", str(path)):  # else no library can read the file either
                         self._cell_inputs.add(Input("file", str(path), state))
 
+    def accept_import_variables(self) -> None:
+        """Before the first cell, take the variables as the imports have left them. A local worker inherits these."""
+        if self._code is None:
+            self._variables = dict(os.environ)
+
     def adopt(self, inputs: Iterable[Sequence[str]]) -> None:
         """Add the inputs of a checkpoint from which the cell resumes."""
         self._cell_inputs.update(Input(*entry) for entry in inputs)
@@ -107,9 +122,9 @@ class Recorder:
         """The fingerprint of the current cell's code."""
         return self._code
 
-    def has_read(self, path: Path) -> bool:
-        """Return whether user code was seen to use an absolute path, which it may otherwise only mention."""
-        return path in self._used
+    def has_run(self, path: Path) -> bool:
+        """Return whether user code has run the source file at an absolute path."""
+        return path in self._run
 
     def is_delivered(self, path: Path) -> bool:
         """Return whether user code has read the driver's file at an absolute path, and never the node's."""
@@ -128,14 +143,14 @@ class Recorder:
             for (kind, name, owners), state in list(self._reads.items()):
                 is_wanted = of_all_code or (of_imports and "<module>" in owners)
                 if is_wanted or has_unknown_dependencies or _ANY_OWNER in owners or owners & code.names:
-                    inputs.add(Input(kind, name, state))
+                    inputs.add(self._describe_variable(name) if kind == "variable" else Input(kind, name, state))
             if has_unknown_dependencies:
-                inputs |= {Input("file", module.path, hash_value(module.sha256)) for module in read_loaded_modules()}
+                inputs |= {Input("file", file.path, hash_value(hash_code(file.text))) for file in read_loaded_modules()}
 
             changed = {path for path, stamp in list(self._mentioned.items()) if read_stamp(path) != stamp}
             self._outputs |= changed - self._opened
             sources = {Path(file).absolute() for file in (*code.files, *(plugin.path for plugin in plugins()))}
-            for entry in [entry for entry in inputs if entry.kind not in ("variable", "package")]:
+            for entry in [entry for entry in inputs if entry.kind not in (*VARIABLE_KINDS, "package")]:
                 path = self._folder / entry.name
                 inputs.discard(entry)
                 if path in sources or self._is_output(path):
@@ -153,6 +168,9 @@ class Recorder:
         with self._pause(), suppress(TypeError, ValueError, OSError, RuntimeError):  # such as a descriptor for a path
             if event == "variable":
                 self._note_variable(arguments[0], frame)
+            elif event == "assignment":
+                if self._code and self._is_user_frame(frame) and _ANY_OWNER not in self._find_owners(frame):
+                    self._assigned.add(arguments[0])  # the fingerprint covers the statement
             elif event == "exec":
                 self._note_module(getattr(arguments[0], "co_filename", "<none>"), frame)
             elif event == DELIVERED:
@@ -171,13 +189,24 @@ class Recorder:
 
     def _note_variable(self, name: str, frame: FrameType) -> None:
         """Note an environment variable that user code reads directly. Libraries read hundreds, such as TERM."""
+        self.has_read_home |= name in _HOME_VARIABLES and bool(self._find_owners(frame))
+        if name in _SET_BY_SCHEDULER or name in self._assigned:
+            return
         while frame.f_back and frame.f_code.co_name in ("get", "getenv", "setdefault", "__contains__", "__iter__"):
             if self._is_user_frame(frame):
                 break
             frame = frame.f_back
-        if self._is_user_frame(frame) and name not in _SET_BY_SCHEDULER and (owners := self._find_owners(frame)):
-            value = self._variables.get(name.upper() if sys.platform == "win32" else name)  # Windows ignores case
-            self._reads.setdefault(("variable", name, owners), hash_value(value))
+        if self._is_user_frame(frame) and (owners := self._find_owners(frame)):
+            self._reads["variable", name, owners] = None
+            if name in frame.f_code.co_consts:
+                self.named_variables.add(name)
+
+    def _describe_variable(self, name: str) -> Input:
+        """Return a variable as this process has got it, or else with the default that the code has given it."""
+        value = self._variables.get(name.upper() if sys.platform == "win32" else name)  # Windows ignores case
+        if value is None and name in os.environ:
+            return Input("default", name, hash_variable(name, os.environ[name]))
+        return Input("variable", name, hash_variable(name, value))
 
     def _note_module(self, file: str, frame: FrameType) -> None:
         """Note a local module that runs, or an installed module that the user's code imports."""
@@ -187,7 +216,7 @@ class Recorder:
         module = getattr(frame.f_back and frame.f_back.f_locals.get("module"), "__name__", "")  # of the loader
         if not (is_installed(module) or self._is_system_file(Path(file))):
             self._reads.setdefault(("file", file, owners), read_state("file", file))
-            self._used.add(Path(file).absolute())
+            self._run.add(Path(file).absolute())
             return
 
         while frame.f_back and _get_module(frame).startswith(("importlib", import_watch.__name__)):
@@ -199,6 +228,7 @@ class Recorder:
         if not (owners := self._find_owners(frame)):
             return
 
+        self.has_read_home |= os.fsdecode(raw_path or ".").startswith("~")
         path = _as_path(raw_path or ".")
         absolute = path.absolute()
         if (
@@ -217,7 +247,6 @@ class Recorder:
             if event != "expanduser" or self._folder.is_relative_to(absolute) or absolute == Path.home():
                 return
             kind = "folder"  # a data set of several files
-        self._used.add(absolute)
         if event == "open":
             self._opened.add(absolute)
         if (kind, str(path), owners) in self._reads:
@@ -229,7 +258,6 @@ class Recorder:
             and self._files_per_folder[absolute.parent] >= _MANY_FILES
         ):
             kind, path = "folder", path.parent
-            self._used.add(absolute.parent)
         elif kind != "listing":
             self._mentioned.setdefault(absolute, read_stamp(absolute))
         if (key := (kind, str(path), owners)) not in self._reads:
@@ -319,6 +347,7 @@ def _install_recorder() -> Recorder:
     _watch(os, "stat", "stat")
     _watch(os.path, "expanduser", "expanduser")
     _watch(type(os.environ), "__getitem__", "variable", position=1)
+    _watch(type(os.environ), "__setitem__", "assignment", position=1)
     _rebind_imports([_watch(os, "access", "stat"), *(_watch(os.path, name, "stat") for name in _PATH_TESTS)])
     return Recorder()
 

@@ -27,7 +27,7 @@ from ...errors import PluginError
 _SOURCE_ROOTS = tuple(str(home) for home in (PACKAGE, CHECKOUT) if home is not None)
 _CODE_SUFFIXES = (".py", *EXTENSION_SUFFIXES)
 _TIMESTAMP_RESOLUTION_NS = 2 * 10**9  # file systems give different times to edits that are this far apart
-_hashes: dict[str, tuple[tuple[int, ...], str]] = {}  # stat and hash of files, by path
+_hashes: dict[tuple[str, bool], tuple[tuple[int, ...], str]] = {}  # stat and hash, by the arguments of `hash_file`
 
 
 @dataclass(frozen=True)
@@ -137,19 +137,25 @@ def list_imported_modules(name: str) -> list[str]:
     return names
 
 
-def hash_file(file: os.DirEntry[str] | Path) -> str:
-    """Hash a file.
+def hash_code(text: bytes) -> str:
+    """Hash Python source without regard to its line endings, which git may convert and Python ignores."""
+    return hashlib.sha256(text.replace(b"\r\n", b"\n")).hexdigest()
+
+
+def hash_file(file: os.DirEntry[str] | Path, *, raw: bool = False) -> str:
+    """Hash a file; Python source by `hash_code`, unless ``raw`` is true.
 
     The file is read again only if it may have changed, because every run hashes hundreds of files twice.
     """
     stat = file.stat()
     stamp = stat.st_ino, stat.st_size, stat.st_mtime_ns, stat.st_ctime_ns
-    known_stamp, sha256 = _hashes.get(os.fspath(file), ((), ""))
+    known_stamp, sha256 = _hashes.get((os.fspath(file), raw), ((), ""))
     if known_stamp != stamp:
         now = time.time_ns()
-        sha256 = hashlib.sha256(Path(file).read_bytes()).hexdigest()
+        content = Path(file).read_bytes()
+        sha256 = hash_code(content) if file.name.endswith(".py") and not raw else hashlib.sha256(content).hexdigest()
         if now - max(stat.st_mtime_ns, stat.st_ctime_ns) > _TIMESTAMP_RESOLUTION_NS:
-            _hashes[os.fspath(file)] = stamp, sha256
+            _hashes[os.fspath(file), raw] = stamp, sha256
     return sha256
 
 

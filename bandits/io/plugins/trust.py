@@ -86,6 +86,13 @@ def sign_plugin(path: str) -> str | None:
         return None
 
 
+def derive_key(purpose: str) -> bytes | None:
+    """Return a key that is made from the user's signing key and does not reveal it; None where no key can be kept."""
+    with suppress(OSError, RuntimeError):
+        return hmac.digest(_load_key(), purpose.encode(), "sha256")
+    return None
+
+
 def _is_signed(path: str, recorded: object) -> bool:
     """Return whether a recorded signature is this user's, for this file."""
     expected = sign_plugin(path)

@@ -1,0 +1,62 @@
+"""Keyed digests of secrets, so that the reader of a run folder cannot test guesses of a password.
+
+A keyed digest is ``<identifier of the key>:<HMAC of the plain digest>``. So a plain digest can be keyed later, and two
+digests show whether one key has made both.
+"""
+
+from __future__ import annotations
+
+import hmac
+import os
+import re
+import secrets
+
+from .trust import derive_key
+
+_SECRET_NAME = re.compile(
+    r"PASS|SECRET|TOKEN(?!S|IZ)|KEY|CRED|AUTH|PRIVATE|COOKIE|SALT|DSN|WEBHOOK|CONN.*STR"
+    r"|(?<!^)(?<!^OLD)PWD|(?<![A-Z])(PIN|PW|PAT|OTP)(?![A-Z])",  # PWD and OLDPWD are folders
+    re.IGNORECASE,
+)
+_URL_WITH_PASSWORD = re.compile(r"://[^/\s]*:[^/\s]*@")
+_TEMPORARY_KEY = secrets.token_bytes(32)  # where no key can be stored
+
+_driver_key: bytes | None = None  # on a cluster's node
+
+
+def is_secret(variable: str, value: str) -> bool:
+    """Return whether the name of an environment variable suggests a secret, or its value is a URL with a password."""
+    return bool(_SECRET_NAME.search(variable) or _URL_WITH_PASSWORD.search(value))
+
+
+def list_secrets() -> list[str]:
+    """Return the values of the secret variables of this process."""
+    return [value for name, value in os.environ.items() if value and is_secret(name, value)]
+
+
+def load_digest_key() -> bytes:
+    """Return the key of digests. The key may be sent to a cluster, for it cannot sign a plug-in."""
+    return _driver_key or derive_key("digests of secrets") or _TEMPORARY_KEY
+
+
+def use_driver_key(key: bytes) -> None:
+    """Make all further digests of this process with the driver's key."""
+    global _driver_key
+    _driver_key = key
+
+
+def key_digest(digest: str | None) -> str | None:
+    """Return the keyed form of a plain digest. A keyed digest and None stay as they are."""
+    if digest is None or ":" in digest:
+        return digest
+    key = load_digest_key()
+    identifier = hmac.digest(key, b"", "sha256").hex()[:8]
+    return f"{identifier}:{hmac.digest(key, digest.encode(), 'sha256').hex()[: len(digest)]}"
+
+
+def are_digests_equal(first: str | None, second: str | None) -> bool | None:
+    """Compare two digests, of which each is plain or keyed. Return None if different keys hide the answer."""
+    if first is None or second is None or ":" not in first + second:
+        return first == second
+    keyed = [str(key_digest(digest)).partition(":") for digest in (first, second)]
+    return keyed[0] == keyed[1] if keyed[0][0] == keyed[1][0] else None
