@@ -13,6 +13,7 @@ from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import replace
 from multiprocessing.connection import Connection
+from multiprocessing.process import BaseProcess
 from threading import Event
 from typing import cast
 
@@ -24,7 +25,7 @@ from .nodes import NodeCheck
 from .processes import start_process
 from .ray_address import NoRayHere, need_ray, resolve_auto_address, why_unreachable
 from .ray_jobs import JobPacker, PackedJob
-from .ray_relay import RAY_DIED, Delivery, GpuCount, Unfinished, relay, report_gpus
+from .ray_relay import RAY_DIED, Delivery, GpuCount, LocalSession, Unfinished, relay, remove_session, report_gpus
 from .ray_relay import leave_out_api_server as leave_out_api_server
 from .tasks import Result, Task
 
@@ -47,9 +48,10 @@ _NO_CORES = "the Ray cluster has no cores: waiting for a node to join; Ctrl-C st
 _CORES_AGAIN = "a node has joined the Ray cluster: going on"
 _HEARTBEAT_S = 5.0  # between two checks that the cluster's head is reachable
 _PATIENCE_S = 25.0  # how long the head may be unreachable
+_SHUTDOWN_S = 20.0  # how long the relay may take to leave Ray
 
-# From the relay: a result, a task that needs a file, the number of Ray's cores or GPUs, or a line for the user.
-_Message = Result | Unfinished | int | GpuCount | str
+# From the relay: a result, a task that needs a file, Ray's cores, GPUs or log folder, or a line for the user.
+_Message = Result | Unfinished | int | GpuCount | LocalSession | str
 
 
 class RayBackend:
@@ -101,6 +103,7 @@ class RayBackend:
         process, connection = start_process(relay, address, self._workers, self._code, setup, **environment)
         pipe = _RelayPipe(connection, address)
 
+        session = None
         capacity = running = 0
         retiring = 0  # workers with broken CUDA: each will exit, perhaps during an unrelated task
         try:
@@ -114,6 +117,8 @@ class RayBackend:
                     self._note_stall(address is not None and message == 0)
                 elif isinstance(message, GpuCount):
                     self.gpus = message.gpus
+                elif isinstance(message, LocalSession):
+                    session = message
                 elif isinstance(message, Unfinished):
                     pipe.send_with_file(message)
                 elif message.died and retiring:
@@ -131,13 +136,12 @@ class RayBackend:
                     return
         except BackendLost as error:
             process.kill()  # a clean shutdown would hang for a long time
+            session = None  # the logs stay, for they tell why Ray has died
             if address is None and not capacity:
                 raise NoRayHere("Ray exited during start-up") from error
             raise
         finally:
-            connection.close()
-            process.join(20.0)
-            process.kill()
+            _end_relay(process, connection, session)
             remove_copies()  # Ray kills its workers
 
     def _note_stall(self, stalled: bool) -> None:
@@ -148,6 +152,29 @@ class RayBackend:
         elif not stalled and self._stalled.is_set():
             self._stalled.clear()
             self._say(_CORES_AGAIN)
+
+
+def _end_relay(process: BaseProcess, connection: Connection, session: LocalSession | None) -> None:
+    """End the relay, and leave no process and no file of a local Ray behind.
+
+    On a busy machine, the relay may be killed before it has cleaned up. Ray's workers and agents may also outlive
+    Ray's shutdown, and then create their log folder again.
+    """
+    import psutil
+
+    descendants = []
+    with suppress(psutil.Error):
+        descendants = psutil.Process(process.pid).children(recursive=True) if session else []
+
+    connection.close()
+    process.join(_SHUTDOWN_S)
+    process.kill()
+
+    for descendant in descendants:
+        with suppress(psutil.Error):  # most have ended; psutil spares another process that has reused the id
+            descendant.kill()
+    if session is not None:
+        remove_session(session.folder)
 
 
 def _review(result: Result, nodes: NodeCheck) -> Result:

@@ -5,12 +5,16 @@ from __future__ import annotations
 import inspect
 import os
 import socket
+import subprocess
+import sys
 import time
+from contextlib import suppress
 from multiprocessing import Pipe
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import psutil
 import pytest
 from small_study import STUDY
 
@@ -19,6 +23,7 @@ from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start
 from bandits.scheduler import ray_address, ray_backend, ray_relay, run_jobs
 from bandits.scheduler.backends import RayBackend, choose_backend
+from bandits.scheduler.processes import start_process
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.scheduler.task_queue import TaskQueue
@@ -150,6 +155,49 @@ def test_run_ends_when_the_cluster_stops_listening(port, monkeypatch):
     with pytest.raises(BackendLost):
         list(RayBackend(1, port.address).run(lambda: "a task"))
     assert relay.recv() == "a task"
+
+
+def hang_in_shutdown(connection, session: Path, dies: bool) -> None:
+    """Act as a relay whose Ray has a process that outlives the relay."""
+    child = subprocess.Popen([sys.executable, "-c", f"import time; time.sleep({0 if dies else 60})"])
+    (session.parent.parent / "pid").write_text(str(child.pid))
+    connection.send(ray_relay.LocalSession(session))
+    connection.send(BackendLost("Ray has died") if dies else 1)
+    child.wait()
+
+
+@pytest.fixture
+def session(tmp_path, monkeypatch):
+    """Return a function that runs a local Ray without tasks, and returns what is left in Ray's folder."""
+    folder = tmp_path / "ray" / "session_1"
+    (folder / "logs").mkdir(parents=True)
+    monkeypatch.setattr(ray_backend, "_SHUTDOWN_S", 0.01)
+
+    def run(dies: bool) -> list[Path]:
+        monkeypatch.setattr(
+            ray_backend, "start_process", lambda *_, **__: start_process(hang_in_shutdown, folder, dies)
+        )
+        with suppress(ray_address.NoRayHere):
+            list(RayBackend(1).run(lambda: None))
+        return list(folder.parent.iterdir())
+
+    return run
+
+
+def test_relay_that_is_too_slow_to_clean_up_leaves_nothing_behind(session, tmp_path):
+    assert session(dies=False) == []
+
+    with suppress(psutil.NoSuchProcess):
+        child = psutil.Process(int((tmp_path / "pid").read_text()))
+        for _ in range(300):
+            if child.status() == psutil.STATUS_ZOMBIE:
+                return
+            time.sleep(0.1)
+        pytest.fail("a process of Ray is still running")
+
+
+def test_logs_stay_if_ray_has_died(session):
+    assert [folder.name for folder in session(dies=True)] == ["session_1"]
 
 
 def test_waiting_for_cores_is_not_reported_as_loading(port, monkeypatch):
