@@ -216,7 +216,7 @@ class _Dispatcher:
         self._ray = ray
         self._outbox = outbox
         self._on_cluster = setup is not None
-        self._context = (code, setup)
+        self._context = (code, setup and pickle.dumps(setup))  # a node reads the setup only if it has our version
         if code or setup:  # may be large; nothing is not worth a fetch in each task
             self._context = ray.put(self._context)
         self._jobs: dict[int, Any] = {}  # pickled, or references to such, by number
@@ -316,7 +316,7 @@ def execute_in_new_worker(*arguments: Any) -> _Reply:
 
 def execute_on_node(
     task: Task,
-    context: tuple[UserCode, DriverSetup | None],
+    context: tuple[UserCode, bytes | None],
     version: str,
     packed_job: bytes,
     states: Mapping[str, str | None],
@@ -326,7 +326,7 @@ def execute_on_node(
 
     Args:
         task: The task, with a `JobHandle`.
-        context: User code to load first, and the driver's setup; None if the worker shares the driver's disk.
+        context: User code to load first, and the pickled `DriverSetup`; None if the worker shares the driver's disk.
         version: The driver's version of bandits. A node with another version refuses the task: results could differ.
         packed_job: The `PackedJob.data` of the task's job.
         states: The states of the files that come with the task, by key.
@@ -344,10 +344,11 @@ def execute_on_node(
     if task.job.gpus:
         keep_visible_gpus()  # Ray has set them for this task
 
-    code, setup = context
+    code, packed_setup = context
     job, fingerprint = pickle.loads(packed_job)
     files = node = None
-    if setup is not None:
+    if packed_setup is not None:
+        setup = pickle.loads(packed_setup)
         use_driver_key(setup.digest_key)
         misses = sum(content is None for content in contents)
         files = DriverFiles(dict(zip(states, contents, strict=True)), misses < _MAX_MISSES, states)

@@ -173,7 +173,8 @@ def test_requests_for_temporary_files_of_a_job_terminate(tmp_path, monkeypatch):
         return ray_relay.Result(task, None, cause=content_of(str(path)).decode())
 
     monkeypatch.setattr(ray_relay, "execute_in_time", execute)
-    arguments = Task(Mock(gpus=0), 0, 1), (NOTHING, DriverSetup(tmp_path, {})), __version__, pickle.dumps((None, None))
+    setup = pickle.dumps(DriverSetup(tmp_path, tmp_path, {}, digest_key=b""))
+    arguments = Task(Mock(gpus=0), 0, 1), (NOTHING, setup), __version__, pickle.dumps((None, None))
     for _ in range(100):
         result, _ = ray_relay.execute_on_node(*arguments, states, *[None] * len(states))
         if not isinstance(result, ray_relay.Unfinished):

@@ -146,7 +146,7 @@ def _abbreviate_home(name: str, exempt: Iterable[Path]) -> str:
 
 def list_paths(value: object) -> Iterator[Path]:
     """Yield each text in plain data as a path."""
-    if isinstance(value, str) and value.strip("."):
+    if isinstance(value, str) and value.strip("./"):
         yield Path(value)
     elif isinstance(value, dict | list | tuple):
         for item in value.values() if isinstance(value, dict) else value:

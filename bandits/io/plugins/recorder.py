@@ -32,6 +32,7 @@ from . import import_watch
 from .files import get_original, plugins
 from .fingerprint import Fingerprint, fingerprint
 from .inputs import VARIABLE_KINDS, Input, hash_value, hash_variable, read_stamp, read_state
+from .secret_digests import is_secret, key_digest
 from .sources import hash_code, is_installed, read_loaded_modules
 
 _EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "os.mkdir", "os.rename", "sqlite3.connect", DELIVERED})
@@ -115,7 +116,9 @@ class Recorder:
 
     def adopt(self, inputs: Iterable[Sequence[str]]) -> None:
         """Add the inputs of a checkpoint from which the cell resumes."""
-        self._cell_inputs.update(Input(*entry) for entry in inputs)
+        for kind, name, state in inputs:
+            must_be_keyed = kind == "variable" and is_secret(name, os.environ.get(name, ""))  # 0.10.0 keyed none
+            self._cell_inputs.add(Input(kind, name, key_digest(state) if must_be_keyed else state))
 
     @property
     def code(self) -> Fingerprint | None:

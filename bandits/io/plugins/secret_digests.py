@@ -19,6 +19,7 @@ _SECRET_NAME = re.compile(
     re.IGNORECASE,
 )
 _URL_WITH_PASSWORD = re.compile(r"://[^/\s]*:[^/\s]*@")
+_MIN_LENGTH = 4  # a shorter value, such as that of KEYTIMEOUT=1, occurs in any code by chance
 _TEMPORARY_KEY = secrets.token_bytes(32)  # where no key can be stored
 
 _driver_key: bytes | None = None  # on a cluster's node
@@ -30,8 +31,8 @@ def is_secret(variable: str, value: str) -> bool:
 
 
 def list_secrets() -> list[str]:
-    """Return the values of the secret variables of this process."""
-    return [value for name, value in os.environ.items() if value and is_secret(name, value)]
+    """Return the values of this process's secret variables, as far as they can be recognised in code."""
+    return [value for name, value in os.environ.items() if len(value) >= _MIN_LENGTH and is_secret(name, value)]
 
 
 def load_digest_key() -> bytes:
