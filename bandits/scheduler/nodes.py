@@ -95,17 +95,19 @@ class Node:
         """Return each input for the log, with the form in which the driver compares it, if at all."""
         recorder = get_recorder() if has_played and job.user_code else None
         inputs: dict[Input, Read | None] = {}
-        for read in self._list_other_code(job, recorder):
-            inputs[Input(read.kind, read.name, read.state)] = read
+        for code in self._list_other_code(job, recorder):
+            inputs[Input(code.kind, code.name, code.state)] = code
         if recorder is None or recorder.code is None:
             return inputs
 
         # What a module reads on import reaches the cell through global variables, which the fingerprint covers.
         imports_count = recorder.code.digest != self.fingerprint
         reads = list_reads(recorder, job.user_parameters)
+
         # A path that the driver has in full is no project's file, even if the path lies in the node's current folder.
         texts = [] if imports_count else list(recorder.code.texts)
         full_paths = list(list_paths([job.user_parameters, texts])) if Path.cwd() != self.driver.folder else []
+
         for entry in recorder.list_inputs(of_imports=imports_count):
             if entry.kind == "twin" and any(map(Path(entry.name).absolute().is_relative_to, full_paths)):
                 continue

@@ -162,7 +162,7 @@ def _end_relay(process: BaseProcess, connection: Connection, session: LocalSessi
     """
     import psutil
 
-    descendants = []
+    descendants: list[psutil.Process] = []
     with suppress(psutil.Error):
         descendants = psutil.Process(process.pid).children(recursive=True) if session else []
 
