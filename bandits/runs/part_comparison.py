@@ -45,8 +45,8 @@ class _Run:
             self.sources[code["kind"], code["name"]].update(hashes.get(sha256, sha256) for sha256 in code["sources"])
 
         entries = [("version", name, record.versions[name]) for name in LIBRARIES if name in record.versions]
-        for metadata in iter_part_metadata(folder):
-            entries += metadata.get("compared_inputs", metadata.get("inputs", ()))
+        for part in iter_part_metadata(folder):
+            entries += part.get("compared_inputs", part.get("inputs", ()))
         self.reads: dict[_Name, set[Read]] = defaultdict(set)
         for read in (Read(*entry) for entry in entries):
             self.reads[read.identity].add(read)

@@ -168,7 +168,7 @@ class StalenessCheck:
 
 def list_run_inputs(folder: RunFolder) -> list[tuple[str, ...]]:
     """Return the inputs of all cells of a run, each once."""
-    return list({tuple(entry): None for metadata in iter_part_metadata(folder) for entry in metadata.get("inputs", ())})
+    return list({tuple(entry): None for part in iter_part_metadata(folder) for entry in part.get("inputs", ())})
 
 
 def iter_part_metadata(folder: RunFolder) -> Iterator[Mapping[str, Any]]:
