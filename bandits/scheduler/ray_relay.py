@@ -33,6 +33,7 @@ import numpy as np
 
 from ..checkout import CHECKOUT
 from ..errors import BackendLost, UsageError
+from ..io.plugins.secret_digests import use_driver_key
 from ..io.plugins.user_code import UserCode
 from ..io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
 from ..version import __version__
@@ -78,6 +79,12 @@ class GpuCount(NamedTuple):
     gpus: float
 
 
+class LocalSession(NamedTuple):
+    """The log folder of a Ray that the relay has started."""
+
+    folder: Path
+
+
 def relay(connection: Connection, address: str | None, workers: int, code: UserCode, setup: DriverSetup | None) -> None:
     """Connect to Ray, and serve the driver until it closes the connection.
 
@@ -96,6 +103,8 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
     try:
         session_folder = _connect_to_ray(ray, address, workers)
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver handles this signal by closing the connection
+        if session_folder is not None:
+            outbox.send(LocalSession(Path(session_folder)))
         dispatcher = _Dispatcher(ray, outbox, code, setup)
         while True:
             dispatcher.watch_resources()
@@ -115,8 +124,8 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
     finally:
         outbox.close()  # the outbox may still be reading rows from Ray's memory
         ray.shutdown()
-        if session_folder is not None:  # where Ray has died, the relay does not come here, and the logs stay
-            _remove_session(Path(session_folder))
+        if session_folder is not None:  # the driver does the same, but may be gone
+            remove_session(Path(session_folder))
 
 
 def report_gpus(connection: Connection, address: str) -> None:
@@ -207,7 +216,7 @@ class _Dispatcher:
         self._ray = ray
         self._outbox = outbox
         self._on_cluster = setup is not None
-        self._context = (code, setup)
+        self._context = (code, setup and pickle.dumps(setup))  # a node reads the setup only if it has our version
         if code or setup:  # may be large; nothing is not worth a fetch in each task
             self._context = ray.put(self._context)
         self._jobs: dict[int, Any] = {}  # pickled, or references to such, by number
@@ -307,7 +316,7 @@ def execute_in_new_worker(*arguments: Any) -> _Reply:
 
 def execute_on_node(
     task: Task,
-    context: tuple[UserCode, DriverSetup | None],
+    context: tuple[UserCode, bytes | None],
     version: str,
     packed_job: bytes,
     states: Mapping[str, str | None],
@@ -317,7 +326,7 @@ def execute_on_node(
 
     Args:
         task: The task, with a `JobHandle`.
-        context: User code to load first, and the driver's setup; None if the worker shares the driver's disk.
+        context: User code to load first, and the pickled `DriverSetup`; None if the worker shares the driver's disk.
         version: The driver's version of bandits. A node with another version refuses the task: results could differ.
         packed_job: The `PackedJob.data` of the task's job.
         states: The states of the files that come with the task, by key.
@@ -335,10 +344,12 @@ def execute_on_node(
     if task.job.gpus:
         keep_visible_gpus()  # Ray has set them for this task
 
-    code, setup = context
+    code, packed_setup = context
     job, fingerprint = pickle.loads(packed_job)
     files = node = None
-    if setup is not None:
+    if packed_setup is not None:
+        setup = pickle.loads(packed_setup)
+        use_driver_key(setup.digest_key)
         misses = sum(content is None for content in contents)
         files = DriverFiles(dict(zip(states, contents, strict=True)), misses < _MAX_MISSES, states)
         node = Node(setup, fingerprint)
@@ -373,7 +384,7 @@ def _leave_current_folder() -> None:
     os.chdir(CHECKOUT or os.sep)
 
 
-def _remove_session(folder: Path) -> None:
+def remove_session(folder: Path) -> None:
     """Remove a Ray session's logs and the link to them: Ray would not replace a dangling link."""
     with suppress(OSError):
         if (latest := folder.with_name("session_latest")).resolve() == folder.resolve():
