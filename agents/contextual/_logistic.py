@@ -33,9 +33,9 @@ class LogisticPolicy(LinearPolicy):
     With one model for each arm, every model has its own theta, V and rho.
 
     Args:
-        alpha: Factor on the confidence widths; the proof has 1.
-        parameter_norm: S, a bound on the norm of the parameter (of each arm's, if disjoint). No environment states S
-            for a logistic model, so set it.
+        alpha: Factor on the confidence widths; the proof has 1. This is the parameter to tune.
+        parameter_norm: S, a bound on the norm of the parameter (of each arm's, if disjoint). The proof needs a true
+            bound. The widths grow quickly with S, so a larger S raises the regret unless ``alpha`` is tuned again.
         delta: Probability that the confidence set ever misses the parameter.
 
     Attributes:

@@ -34,6 +34,8 @@ from bandits.numerics.kernels import exp, kernel, lean_kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.numerics.vectors import load, store
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
+from bandits.simulation.cell import agent_gets_notes
+from bandits.simulation.cells.history_size import USUAL_LIMIT
 
 from .._policy import ScorePolicy, Tie
 from .._requirements import require_context
@@ -43,8 +45,6 @@ from ._regression.packed import take
 from ._regression.ridge import check_ridge
 
 __all__ = ["KernelTS", "KernelUCB"]
-
-_USUAL_LIMIT = 1000  # observations, as in [2]
 
 
 class Regression(NamedTuple):
@@ -73,7 +73,7 @@ class KernelUCB(ScorePolicy):
         length: The kernel's length scale.
         ridge: Ridge regularisation lambda.
         max_observations: The agent stops learning after this many observations of all arms together. Default: 1,000,
-            with a warning when the agent stops.
+            as in [2]. A longer run then has a note, and a policy warns.
         disjoint: Disjoint model, with one regression per arm. Default: only if all arms have the same features.
 
     Attributes:
@@ -107,8 +107,8 @@ class KernelUCB(ScorePolicy):
         self.ridge = ridge
 
         size = streams.size
-        self._has_usual_limit = max_observations is None
-        self.history = History(context.n_features, size, _USUAL_LIMIT if max_observations is None else max_observations)
+        self._warns_at_limit = max_observations is None and not agent_gets_notes.get()
+        self.history = History(context.n_features, size, USUAL_LIMIT if max_observations is None else max_observations)
         self.factor = np.zeros((size, 0, 0))
         self.whitened = np.zeros((size, 0))
 
@@ -118,7 +118,7 @@ class KernelUCB(ScorePolicy):
 
     @staticmethod
     def _estimate_history_size(problem: Problem, parameters: Mapping[str, Any], n_observations: int) -> int:
-        capacity = choose_capacity(n_observations, parameters.get("max_observations") or _USUAL_LIMIT)
+        capacity = choose_capacity(n_observations, parameters.get("max_observations") or USUAL_LIMIT)
         return 8 * capacity * (capacity + require_context(problem).n_features + 3)
 
     @property
@@ -147,10 +147,10 @@ class KernelUCB(ScorePolicy):
         """Learn where ``seen`` (B,) is true."""
         take(self._x, action, self._chosen)
         lanes = self.history.append(action % self._n_models, self._chosen, feedback.reward, seen)
-        if self._has_usual_limit and lanes.size < seen.sum():
-            self._has_usual_limit = False
+        if self._warns_at_limit and lanes.size < seen.sum():
+            self._warns_at_limit = False
             warnings.warn(
-                f"{type(self).__name__} stops learning after {_USUAL_LIMIT:,} observations: set max_observations",
+                f"{type(self).__name__} stops learning after {USUAL_LIMIT:,} observations: set max_observations",
                 stacklevel=1,
             )
 

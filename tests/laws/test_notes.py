@@ -22,6 +22,11 @@ RARE = environment("bernoulli", means=[0.01, 0.03, 0.005])
 CHANNELS = environment("channels", n_players=2, means=[0.9, 0.5, 0.2])
 NEW_FEATURES = environment("linear", n_arms=5, n_features=3)
 STEADY = environment("arms", family="clipped_gaussian", means=[0.7, 0.75, 0.6], sd=0.03)
+CLICKS = NEW_FEATURES.with_parameters(link="logistic")
+
+
+def add_learners(n_learners, **parameters):
+    return environment("multi_agent", of=CLICKS, n_learners=n_learners, **parameters)
 
 
 def test_table_names_only_registered_agents():
@@ -41,7 +46,7 @@ def test_table_names_only_registered_agents():
         (environment("gaussian", means=[0.1, 0.5, 0.2], sd=[0.1, 2.0, 0.2]), "ucb_lp", "is 2, and the median 0.2"),
         (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "nor a noise level: use rb_sda"),
         (environment("bernoulli", means=[0.3, 0.7, 0.4], delay=200), "ids", "no reward arrives for 200 of 500"),
-        (NEW_FEATURES.with_parameters(link="logistic"), "gp_thompson", "ignores its features: use linucb_auto"),
+        (CLICKS, "gp_thompson", "ignores its features: use linucb_auto"),
         (RARE, "ask_neighbours", "each played once"),
         (CHANNELS, "ucb1", "collide: use mc_top_m"),
         (CHANNELS, "structured_index", "collide: use mc_top_m"),  # only in some replications
@@ -50,6 +55,12 @@ def test_table_names_only_registered_agents():
         (build_federation(Change()), "sharing_ucb", "own_share=0 measures"),
         (build_federation(Change(), own_share=0.3), "centralised", "own_share=0.3 measures"),
         (environment("gaussian", means=[0.1, 0.3, 0.2], sd=0.2), "softmax", "deviation is about 0.2"),
+        (add_learners(3), agent("centralised", learner="kernel_ucb"), "stops learning"),
+        (
+            environment("graph_feedback", of=CLICKS, graph="cycle"),
+            agent("each_observation", learner="kernel_ts"),
+            "1,000",
+        ),
     ],
 )
 def test_note_names_the_breach_and_the_remedy(instance, player, words):
@@ -75,6 +86,11 @@ def test_note_names_the_breach_and_the_remedy(instance, player, words):
         (environment("failures"), agent("gp_ucb", center=0.1, spread=0.3, scale=0.3), {}),
         (NEW_FEATURES.with_parameters(sd=30.0, parameter_norm=50.0), "linucb", {}),
         (NEW_FEATURES.with_parameters(sd=0.01, parameter_norm=0.02), "linucb", {}),
+        (CLICKS, "glm_ucb", {}),
+        (add_learners(3), "kernel_ucb", {}),
+        (add_learners(3, n_bandits=3), agent("centralised", learner="kernel_ucb"), {}),
+        (add_learners(3, arrival="cyclic"), agent("centralised", learner="kernel_ucb"), {}),
+        (add_learners(3), agent("centralised", learner=agent("kernel_ucb", max_observations=700)), {}),
     ],
 )
 def test_no_note_if_the_assumption_is_met_or_mended(instance, player, options):
@@ -108,6 +124,25 @@ def test_each_agent_that_learns_gets_a_note_if_only_a_slates_total_is_observed(h
     assert "only the slate's total" in read_notes(totals, "cts")[0]
     assert "only the slate's total" in read_notes(totals, "ucb1")[0]
     assert read_notes(totals, "uniform") == []
+
+
+@pytest.mark.parametrize("name", ["linucb", "linucb_disjoint"])
+def test_note_on_large_rewards_does_not_advise_linucb_auto(name):
+    large = NEW_FEATURES.with_parameters(features="gaussian", parameter_norm=7.0)
+
+    (note,) = read_notes(large, name)
+
+    assert "standard deviation is about" in note
+    assert "linucb_auto" not in note
+
+
+def test_run_keeps_the_note_that_a_kernel_agent_stops_learning():
+    with pytest.warns(AssumptionWarning, match="stops learning") as caught:
+        longer = simulate(CLICKS, "kernel_ucb", horizon=1001, replications=1)
+
+    assert len(caught) == 1
+    assert "max_observations" in longer.cells[0].assumptions["memory"]
+    assert read_notes(CLICKS, "kernel_ucb") == []
 
 
 def test_control_that_ignores_a_shared_context_gets_no_note():

@@ -10,6 +10,8 @@ from ...interfaces import supports
 from ...protocol import Problem
 from ..specs import Spec
 
+USUAL_LIMIT = 1000  # the observations that kernel agents keep by default
+
 
 class SupportsHistory(Protocol):
     """A built-in agent whose arrays grow with its observations, up to its parameter ``max_observations``."""

@@ -270,12 +270,13 @@ def test_kernel_agent_stops_learning_at_its_limit():
     assert played.agent.factor.shape == (2, 35, 35)
 
 
-def test_kernel_agent_warns_at_the_default_limit(monkeypatch):
-    monkeypatch.setattr("bandits.agents.contextual.kernel_ucb._USUAL_LIMIT", 10)
-    simulate(make_clicks(), "kernel_ucb", horizon=10, replications=2)
+def test_kernel_agent_warns_at_the_default_limit_only_outside_a_run(monkeypatch):
+    monkeypatch.setattr("bandits.agents.contextual.kernel_ucb.USUAL_LIMIT", 10)
+    simulate(make_clicks(), "kernel_ucb", horizon=11, replications=2)  # a run has a note instead
+    teach(agent("kernel_ucb"), np.ones((10, D)), np.ones(10))
 
     with pytest.warns(UserWarning, match="stops learning after 10 observations: set max_observations"):
-        simulate(make_clicks(), "kernel_ucb", horizon=11, replications=2)
+        teach(agent("kernel_ucb"), np.ones((11, D)), np.ones(11))
 
 
 def test_kernel_regression_is_stable_with_repeated_features_and_a_tiny_ridge():

@@ -81,6 +81,8 @@ def _walk_built_in_agents(agent: Spec) -> Iterator[Spec]:
 
 def _describe_remedy(row: Row, facts: InstanceFacts) -> str:
     """Return the end of a note; empty if the row has no remedy that the environment allows."""
+    if not row.does_remedy_help(facts):
+        return ""
     if row.remedy == RANDOM_ORDER:
         return "" if why_not_shuffled(facts.problem) else ": run with shuffle_arms=True"
     if isinstance(row.remedy, str):

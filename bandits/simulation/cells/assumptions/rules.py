@@ -13,6 +13,7 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
+from ..history_size import USUAL_LIMIT
 from .facts import InstanceFacts
 
 _USUAL_WIDTHS = (0.99, 2.0)  # of a declared range; outside, `NoiseLevel` of the agents learns the noise
@@ -42,7 +43,7 @@ class Assumption(NamedTuple):
         find_breach: Returns the words after "but"; None if the instance meets the assumption.
     """
 
-    topic: Literal["feedback", "level", "scale", "order"]
+    topic: Literal["feedback", "level", "scale", "order", "memory"]
     statement: str
     find_breach: Callable[[InstanceFacts], str | None]
 
@@ -217,7 +218,6 @@ def _find_other_size(facts: InstanceFacts) -> str | None:
 
 
 UNIT_SIZE = Assumption("scale", "rewards of size about 1", _find_other_size)
-UNIT_NORM = Assumption("scale", "a parameter of norm at most 1", lambda facts: "parameter_norm is not set")
 DECLARED_SCALE = Assumption("scale", "that rewards have the scale 1", _find_undeclared_scale)
 UNIT_SCALE = Assumption("scale", "rewards that vary by about 1", _find_other_scale)
 CLOSE_UNIT_SCALE = UNIT_SCALE._replace(find_breach=partial(_find_other_scale, scales=_CLOSE_SCALES))
@@ -311,6 +311,15 @@ MANY_EPISODES = Assumption("order", f"over {_SATURATED_PLAYS:,} plays of each ac
 EVEN_STICKY_SETS = Assumption("order", "that sticky sets divide the arms evenly", _find_uneven_sticky_sets)
 OPTIMISTIC_START = Assumption("order", "that untried arms look best", _find_rewards_above_bonus)
 ONE_BANDIT = Assumption("order", "that all learners play one bandit", _find_several_bandits)
+
+
+# --- the memory of an agent
+
+FEW_OBSERVATIONS = Assumption(  # the count depends on the agent, so the row's exemption counts the observations
+    "memory",
+    f"at most {USUAL_LIMIT:,} observations",
+    lambda facts: "the run can have more, and the agent stops learning at that default of max_observations",
+)
 
 
 def _round(value: float) -> str:

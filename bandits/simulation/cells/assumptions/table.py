@@ -7,12 +7,14 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from ...specs import Spec
+from ..history_size import USUAL_LIMIT
 from . import rules
 from .facts import InstanceFacts
 
 ALL_LEARNERS = "<all>"  # stands for the built-in agents that learn
 RANDOM_ORDER = "<random order>"  # stands for shuffle_arms=True
 _FLAT_RIDGE = 0.01  # or less: the prior mean of 0 then has little weight
+_LARGE_SPREAD = 1.5  # of rewards; beyond, a width for unit rewards is nearly greedy, and can beat self-tuning
 
 Exemption = Callable[[Spec, InstanceFacts], bool]
 
@@ -26,12 +28,14 @@ class Row(NamedTuple):
         remedy: Values of the agent's parameters, the name of another agent, or `RANDOM_ORDER`. None if no remedy is
             known to help: tests/laws/test_advice.py follows each remedy.
         is_exempt: Whether an agent's parameters, or the environment's declarations, remove the assumption.
+        does_remedy_help: Whether the remedy helps on an instance. If not, the note names no remedy.
     """
 
     assumption: rules.Assumption
     agents: str
     remedy: Mapping[str, object] | str | None = None
     is_exempt: Exemption = lambda agent, facts: False
+    does_remedy_help: Callable[[InstanceFacts], bool] = lambda facts: True
 
 
 def _sets(*names: str) -> Exemption:
@@ -114,6 +118,35 @@ def _has_positions(agent: Spec, facts: InstanceFacts) -> bool:
     return has_positions and context is not None and context.features is not None
 
 
+def _has_moderate_rewards(facts: InstanceFacts) -> bool:
+    return facts.spread <= _LARGE_SPREAD
+
+
+def _count_limited_observations(agent: Spec, facts: InstanceFacts) -> float:
+    """Return how many observations a kernel agent with the default limit can get, alone or inside this wrapper."""
+    problem = facts.problem
+    if agent.name in _KERNELS.split():
+        if _sets("max_observations")(agent, facts):
+            return 0.0
+        takes_turns = facts.cell.environment.parameters.get("arrival") in ("random", "cyclic")
+        n_sharing = (problem.n_learners or 1) if takes_turns else 1
+        return facts.cell.horizon * (problem.n_places or 1) / n_sharing
+
+    learner = agent.parameters.get("learner")
+    count = _count_limited_observations(learner, facts) if isinstance(learner, Spec) else 0.0
+    if agent.name == "centralised" and problem.design is not None:
+        is_pooled = _pools_objective(agent, facts)
+        return count * (problem.design.group_size.size if is_pooled else int(problem.design.group_size.max()))
+    if agent.name == "each_observation":
+        return count * (problem.n_arms if problem.feedback_graph is None else problem.feedback_graph.max_degree)
+    return count
+
+
+def _keeps_all_observations(agent: Spec, facts: InstanceFacts) -> bool:
+    return _count_limited_observations(agent, facts) <= USUAL_LIMIT
+
+
+_KERNELS = "kernel_ucb kernel_ts"
 _LINUCB = "linucb linucb_disjoint"
 _POOLING = "centralised centralised_ucb consensus_thompson consensus_ucb dducb dis_linucb full_sharing"
 _FOR_UNIT_INTERVAL = (
@@ -145,29 +178,28 @@ TABLE = (
     Row(rules.NO_OFFSET, "lin_ts d_lin_ts", _SMALL_RIDGE, _has_wide_prior),
     Row(rules.NO_OFFSET, "oful d_linucb", "linucb_auto", _has_wide_prior),
     Row(rules.NO_OFFSET, "change_point_linucb", None, _has_wide_prior),
-    Row(rules.NO_OFFSET, "kernel_ucb kernel_ts"),
+    Row(rules.NO_OFFSET, _KERNELS),
     Row(rules.NO_OFFSET, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
     Row(rules.NO_OFFSET, "epsilon_greedy_linear squarecb", "linucb_auto", _sets("oracle")),
     # the scale of the rewards
     Row(rules.DECLARED_SCALE, "ucb1 ucb1_numpy ucb_alpha delayed_ucb", "rb_sda", _sets("scale")),
-    Row(rules.DECLARED_SCALE, _LINUCB, "linucb_auto", _sets("alpha")),
+    Row(rules.DECLARED_SCALE, _LINUCB, "linucb_auto", _sets("alpha"), _has_moderate_rewards),
     Row(rules.DECLARED_SCALE, "softmax", "rb_sda", _sets("temperature")),
     Row(rules.DECLARED_SCALE, "etc", "rb_sda", _sets("m")),
     Row(rules.FULL_RANGE, _FOR_UNIT_INTERVAL, "horizon_index"),
     Row(rules.FULL_RANGE, "bayes_optimal"),
     Row(rules.CLOSE_SCALE_IF_UNBOUNDED, "exp3_set exp3_g", "ucb_n", _sets("eta")),
-    Row(rules.UNIT_SCALE_IF_UNBOUNDED, _LINUCB, "linucb_auto", _follows_unit),
+    Row(rules.UNIT_SCALE_IF_UNBOUNDED, _LINUCB, "linucb_auto", _follows_unit, _has_moderate_rewards),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
-    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "oful", "linucb_auto", _knows_norm),
+    Row(rules.UNIT_SCALE_IF_UNBOUNDED, "oful", "linucb_auto", _knows_norm, _has_moderate_rewards),
     Row(rules.UNIT_SCALE_IF_UNBOUNDED, "squarecb", "linucb_auto", _knows_norm_or_gamma),
     Row(rules.CLOSE_UNIT_SCALE, "softmax", "imed", _sets("temperature")),
     Row(rules.CLOSE_UNIT_SCALE, "gradient_bandit", "imed", _sets("rate")),
     Row(rules.UNIT_SCALE, "epsilon_greedy_lp", "ucb_n", _sets("c")),
     Row(rules.UNIT_SCALE, "club", None, _sets("alpha2")),
     Row(rules.UNIT_SCALE, "sclub", None, _sets("alpha_theta")),
-    Row(rules.UNIT_SIZE, "kernel_ucb kernel_ts", None, _sets("alpha")),
+    Row(rules.UNIT_SIZE, _KERNELS, None, _sets("alpha")),
     Row(rules.UNIT_SIZE, "change_point_linucb", None, _knows_norm_or_range),
-    Row(rules.UNIT_NORM, "glm_ucb gloc ecolog", None, _sets("parameter_norm")),
     Row(rules.UNIT_SCALE, "g_optimal", None, _needs_no_accuracy),
     Row(rules.UNIT_SCALE, "net_elimination", None, _sets("epsilon")),
     Row(rules.UNIT_WIDTH, _LINUCB, None, _sets("alpha")),
@@ -196,4 +228,6 @@ TABLE = (
     Row(rules.UNSORTED_ARMS, "escb"),
     Row(rules.UNSORTED_ARMS, "gp_kg", _RANDOM_TIES, _has_random_ties),
     Row(rules.EVEN_STICKY_SETS, "gossip", {"sticky": "random"}, _has_random_sticky_sets),
+    # the memory of an agent
+    Row(rules.FEW_OBSERVATIONS, f"{_KERNELS} centralised each_observation", None, _keeps_all_observations),
 )
