@@ -65,6 +65,7 @@ def show(
     """
     from ..analysis.results import families
     from ..analysis.results.cells import name_quantities
+    from ..analysis.results.identification import choose_ranking
     from ..analysis.results.instances import is_instance_axis
     from ..analysis.results.log import Log
     from ..analysis.results.summaries import summary_rows
@@ -82,7 +83,7 @@ def show(
         metric_log: Log | MetricLog
         if isinstance(log, Log):
             metric_log = log
-            column = metric_log.column(column)
+            column = choose_ranking(log, column).metric
         else:
             metric_log = MetricLog(log, choose_metrics(log, column), at)
             column = metric_log.column(None)
@@ -169,6 +170,7 @@ def compare(
     from ..analysis.results.cells import by_environment
     from ..analysis.results.goals import choose_criterion
     from ..analysis.results.identification import choose_ranking, do_all_stop
+    from ..analysis.results.linear_regret import note_linear_regret
     from ..analysis.results.log import Log
     from ..analysis.results.pairs import MANY_PAIRS
     from ..analysis.results.tables import list_assumption_notes
@@ -221,7 +223,7 @@ def compare(
         remark(f"no sequential test: {error}")
 
     _note_missing_intervals(log)
-    for line in list_assumption_notes(log.cells):
+    for line in (*list_assumption_notes(log.cells), *note_linear_regret(log, column, at)):
         remark(line)
     _print_run_notes(full_log, remark)
     _note_damaged_files(full_log)

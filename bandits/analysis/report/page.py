@@ -18,6 +18,7 @@ from ..results.cells import by_environment, expand_instances, name_units
 from ..results.goals import choose_criterion
 from ..results.grouping import group_by
 from ..results.identification import answer_tables, explain_default_ranking, select_best_arm_cells
+from ..results.linear_regret import note_linear_regret
 from ..results.log import Log
 from ..results.pairs import MANY_PAIRS
 from ..results.references import select_contenders
@@ -88,7 +89,7 @@ def build_page(
     body = [
         _render_header(opened, record, environments, summary[~stops_early]),
         *render_failures(record, opened.damaged),  # damaged files are known only after the log has been read
-        *warnings([*ranking_notes, *list_assumption_notes(opened.cells)]),
+        *warnings([*ranking_notes, *list_assumption_notes(opened.cells), *note_linear_regret(opened, opened.column())]),
         *describe_runs(opened.folders),
         render_primer(opened),
         *results,

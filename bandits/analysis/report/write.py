@@ -98,7 +98,7 @@ def _draw_sweeps(log: Log, by_horizon: Log, show: Show) -> tuple[dict[str, str],
                 omissions.append(f"No figure against {against}: it would have more than {MOST_AGENTS} curves.")
                 continue
             name = sanitise_file_name(f"{log.column()}-against-{against}")
-            svg_by_name[name] = as_svg(draw(drawn, against=against, over="none"))
+            svg_by_name[name] = as_svg(draw(drawn, against=against, column=log.column(), over="none"))
         except DamagedPart:
             raise
         except RunFolderError:  # nothing is finished: the page says so at each environment

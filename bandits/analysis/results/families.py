@@ -20,6 +20,7 @@ from .coordinates import Coordinate, find_size, is_number, list_coordinates, mak
 from .family_rule import find_shared_title, label_families, spans_values
 from .grouping import group_by
 from .horizons import label_without_horizon
+from .identification import warn_of_default_ranking
 from .partial_means import describe_partial_means
 from .records import Records
 from .summaries import explain_uncounted_column
@@ -129,6 +130,7 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     import pandas as pd
 
     values, rows = arrange_sweep(log.cells, against)
+    warn_of_default_ranking(log, column)
     column = log.column(column)
 
     def compute_mean(cell: CellInfo | None) -> float:

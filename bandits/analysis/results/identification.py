@@ -47,11 +47,16 @@ def explain_default_ranking(log: Records) -> list[str]:
     return lines
 
 
-def choose_ranking(log: Records, asked: str | None) -> Criterion:
-    """Return the criterion of a call that names the best agent, and warn if its default metric may mislead."""
+def warn_of_default_ranking(log: Records, asked: str | None) -> None:
+    """Warn if no column was asked for, and the default metric may mislead."""
     if not asked:
         for line in explain_default_ranking(log):
             warn_at_caller(line)
+
+
+def choose_ranking(log: Records, asked: str | None) -> Criterion:
+    """Return the criterion of a call that names the best agent, and warn if its default metric may mislead."""
+    warn_of_default_ranking(log, asked)
     return choose_criterion(log.cells, asked)
 
 

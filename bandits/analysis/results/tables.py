@@ -19,6 +19,7 @@ from .cells import CellInfo, expand_instances, name_units
 from .goals import choose_criterion
 from .grouping import group_by
 from .identification import answer_tables, answers, select_best_arm_cells
+from .linear_regret import note_linear_regret
 from .records import Records
 from .summaries import SENT, summary_rows
 
@@ -45,7 +46,7 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
     rounds = {row["t"] for row in _to_rows(summary)}
     at = rounds.pop() if len(rounds) == 1 else None
     best_arm = answer_tables(answers(log, at)) if stopping_keys else []
-    notes = summary_notes(rows, log.cells)
+    notes = [*summary_notes(rows, log.cells), *note_linear_regret(log, column, at)]
     if any(row.get("answered") for row in _to_rows(summary)):
         notes.append("An answer ends its replication, and later rounds add no reward or regret.")
     return [*best_arm, *summary_tables(rows, column, log.cells)], notes

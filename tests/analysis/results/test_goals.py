@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -141,6 +142,17 @@ def test_rankings_of_agents_that_stop_keep_regret_and_warn_once(bandits):
     assert bandits("compare", "run", "--json").json["pairs"][0]["agent"] == "quick"
     assert "12" not in bandits("show", "run", "--at", "5").out.partition("slow")[2].splitlines()[0]
     assert "--column samples" in Path(bandits("report", "run").out.strip()).read_text(encoding="utf-8")
+
+
+def test_sweep_of_agents_that_stop_points_to_the_samples():
+    coins = [environment("bernoulli", n_arms=n_arms, best=0.7, gap=0.5) for n_arms in (2, 3)]
+    log = simulate(coins, agent(Quit, choice=1), horizon=20, replications=3)
+
+    for show in (log.pivot, partial(log.plot, "regret")):
+        with pytest.warns(UserWarning, match='column="samples"') as caught:
+            show(against="K")
+            show(against="K", column="regret")
+        assert len(caught) == 1
 
 
 def test_unstated_goal_prefers_less_and_warns():

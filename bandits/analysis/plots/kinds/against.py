@@ -15,6 +15,7 @@ from ....text.labels import format_values
 from ...results.cells import name_quantities
 from ...results.coordinates import SIZES, make_value_key, sort_values
 from ...results.families import Families, Point, families, format_sweep_values
+from ...results.identification import warn_of_default_ranking
 from ...results.tables import environment_notes
 from ...results.views import LogView
 from ...statistics.crossed import Margins
@@ -76,6 +77,7 @@ def draw_against(
     check_band(band)
 
     selection = opened.select(agents, environments)
+    warn_of_default_ranking(selection, "regret" if ratio else column)
     column = "regret" if ratio else selection.column(column)
     selection, notes = select_drawable(selection, column)
     sweep = _set_none_apart(families(selection.cells, parameter))

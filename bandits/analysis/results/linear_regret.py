@@ -1,0 +1,138 @@
+"""Nearly linear regret: the agents that have hardly learnt by the horizon, measured from the log alone.
+
+The measure is the mean regret of a round in the second half, divided by that of a round in the first tenth. Regret
+that grows like T^a has the ratio 0.19 for a = 1/2, 0.34 for a = 2/3, 0.74 for a = 0.9 and 1 for a = 1.
+
+On some environments even the best agent may have linear regret: regret on a table is measured against each row's best
+arm, and a user's environment may change over time. There, the log must also show that the loss can be avoided.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from ...errors import UnknownName
+from ...registry import Entry, lookup
+from ...text.wording import count, join_names
+from .cells import CellInfo, by_environment, expand_instances
+from .grouping import group_by
+from .records import Records
+from .references import is_reference
+
+NEARLY_LINEAR = 0.6  # least ratio of late to early regret per round
+_MIN_ROUNDS = 200
+_MIN_ROUNDS_PER_ARM = 10  # without features, so that the first tenth can try every arm
+_NEAR_UNIFORM = 0.9  # share of the regret of uniform play
+_FAR_LESS = 0.5  # share of an agent's late regret
+_MAX_NAMES = 12  # a sweep can have hundreds of agents
+
+# Built-in environments whose best action changes, or whose arms or budgets run out
+_CHANGING = {
+    "budget", "changing_linear", "drifting", "drifting_gaussian", "failures", "heat_equation", "jumping", "labels",
+    "piecewise", "replaced_arms", "reward_sequence",
+}  # fmt: skip  # a list of names
+# Built-in environments whose regret is measured against more than an agent can learn
+_WITH_UNAVOIDABLE_LOSS = {"classification", "gymnasium", "misspecified_linear", "relaxation", "scored"}
+
+
+class Rates(NamedTuple):
+    """The mean regret of a round in the first tenth, and in the second half, of a cell's horizon."""
+
+    cell: CellInfo
+    early: float
+    late: float
+
+    @property
+    def is_nearly_linear(self) -> bool:
+        """Whether the regret of a round has hardly fallen."""
+        return self.late >= NEARLY_LINEAR * self.early > 0.0
+
+
+def note_linear_regret(log: Records, column: str = "regret", at: int | None = None) -> list[str]:
+    """Return a line that names the agents with nearly linear regret, for results on regret at the horizon."""
+    if column not in ("regret", "regret_per_learner"):
+        return []
+    groups = by_environment([cell for cell in log.cells if at in (None, cell.horizon)])
+    linear = [cell for cells in groups.values() for cell in _select_linear_cells(log, cells)]
+    if not linear:
+        return []
+
+    names = []
+    for agent, cells in group_by(linear, lambda cell: cell.agent).items():
+        place = cells[0].environment if len(cells) == 1 else count(len(cells), "environment")
+        names.append(agent if len(groups) == 1 else f"{agent} on {place}")
+    if len(names) > _MAX_NAMES:
+        names[_MAX_NAMES - 1 :] = [f"{len(names) - _MAX_NAMES + 1} more"]
+    return [
+        f"Note: regret is still nearly linear at the horizon for {join_names(names, 'and')}. "
+        f"Try tuning {'these agents' if len(names) > 1 else 'this agent'}, or a longer horizon."
+    ]
+
+
+def _select_linear_cells(log: Records, cells: Sequence[CellInfo]) -> Iterator[CellInfo]:
+    """Yield those cells of one environment whose regret is nearly linear, although their agents should learn."""
+    first = cells[0]
+    names = _list_nested_names(first, "environment")
+    if first.regret_unknown or names & _CHANGING or not (first.bound is None or len(first.bound.starts) == 1):
+        return
+
+    is_built_in = all((entry := _find_entry("environment", name)) and entry.built_in for name in names)
+    is_learnable = first.bound is not None or (is_built_in and not names & _WITH_UNAVOIDABLE_LOSS)
+    measured = [rates for cell in cells if (rates := _measure_rates(log, cell))]
+    for rates in measured:
+        if rates.is_nearly_linear and not _is_control(rates.cell) and (is_learnable or _is_avoidable(rates, measured)):
+            yield rates.cell
+
+
+def _measure_rates(log: Records, cell: CellInfo) -> Rates | None:
+    """Return None for an agent that stops, and if the log has too few rounds, checkpoints or replications."""
+    t = cell.checkpoints
+    n_unrelated_arms = 0 if cell.n_features else cell.n_arms or 0
+    if cell.horizon < max(_MIN_ROUNDS, _MIN_ROUNDS_PER_ARM * n_unrelated_arms) or log.has_answers(cell):
+        return None
+
+    shares = t / cell.horizon
+    tenth, half = (int(np.abs(shares - share).argmin()) for share in (0.1, 0.5))
+    if not (0.05 <= shares[tenth] <= 0.2 and 0.3 <= shares[half] <= 0.7):
+        return None
+
+    curves = [log.curve(instance, "regret") for instance in expand_instances([cell])]
+    means = [curve.mean for curve in curves if curve.replications]
+    if not means:
+        return None
+    regret = np.mean(means, axis=0)
+    return Rates(cell, regret[tenth] / t[tenth], (regret[-1] - regret[half]) / (t[-1] - t[half]))
+
+
+def _is_control(cell: CellInfo) -> bool:
+    """Return whether an agent, or an agent inside it, learns nothing by design, or ignores the contexts."""
+    entries = filter(None, (_find_entry("agent", name) for name in _list_nested_names(cell, "agent")))
+    return any(
+        not entry.abilities.learns_from or (entry.abilities.ignores_context and cell.n_features) for entry in entries
+    )
+
+
+def _is_avoidable(rates: Rates, measured: Sequence[Rates]) -> bool:
+    """Return whether an agent loses nearly as much as uniform play, or far more than another agent that learns."""
+    uniform = next((other.late for other in measured if other.cell.agent_name == "uniform"), rates.cell.uniform_regret)
+    if uniform is not None and rates.late >= _NEAR_UNIFORM * uniform:
+        return True
+    learners = (other for other in measured if not (other.is_nearly_linear or is_reference(other.cell)))
+    return any(other.late < _FAR_LESS * rates.late for other in learners)
+
+
+def _list_nested_names(cell: CellInfo, kind: str) -> set[str]:
+    """Return the registered names of the "agent" or the "environment", of its parent class and of those inside it."""
+    settings = cell.settings_of(kind).items()  # older runs record no versions
+    inner = {name for path, name in settings if path.rpartition(".")[2] in ("of", "learner") and isinstance(name, str)}
+    return {cell.name_of(kind), *cell.versions_of(kind), *inner}
+
+
+def _find_entry(kind: str, name: str) -> Entry | None:
+    try:
+        return lookup(kind, name)
+    except UnknownName:  # from a plug-in that is not loaded
+        return None
