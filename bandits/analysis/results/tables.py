@@ -46,7 +46,7 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
     rounds = {row["t"] for row in _to_rows(summary)}
     at = rounds.pop() if len(rounds) == 1 else None
     best_arm = answer_tables(answers(log, at)) if stopping_keys else []
-    notes = [*summary_notes(rows, log.cells), *note_linear_regret(log, column, at)]
+    notes = [*note_linear_regret(log, column, at), *summary_notes(rows, log.cells)]
     if any(row.get("answered") for row in _to_rows(summary)):
         notes.append("An answer ends its replication, and later rounds add no reward or regret.")
     return [*best_arm, *summary_tables(rows, column, log.cells)], notes
