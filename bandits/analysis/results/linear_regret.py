@@ -15,7 +15,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ...errors import UnknownName
-from ...registry import Entry, lookup
+from ...registry import Entry, Kind, lookup
 from ...text.wording import count, join_names
 from .cells import CellInfo, by_environment, expand_instances
 from .grouping import group_by
@@ -131,7 +131,7 @@ def _list_nested_names(cell: CellInfo, kind: str) -> set[str]:
     return {cell.name_of(kind), *cell.versions_of(kind), *inner}
 
 
-def _find_entry(kind: str, name: str) -> Entry | None:
+def _find_entry(kind: Kind, name: str) -> Entry | None:
     try:
         return lookup(kind, name)
     except UnknownName:  # from a plug-in that is not loaded
