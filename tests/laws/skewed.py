@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 import pandas as pd
+from scipy.special import ndtri
 
 from bandits import Context, Feedback, Problem, environment, simulate
 
@@ -17,13 +18,20 @@ def list_two_points(usual, rare, percent):
     return [rare] * percent + [usual] * (100 - percent)
 
 
-# For each arm, 100 equally likely rewards. Until a rare reward comes, a worse arm looks best.
+def list_revenues(n_buyers, log_median):
+    """Return the revenues of 4,000 visits, of which some end with a log-normal basket."""
+    baskets = np.exp(log_median + 0.8 * ndtri((np.arange(n_buyers) + 0.5) / n_buyers))
+    return [*baskets, *[0.0] * (4000 - n_buyers)]
+
+
+# For each arm, equally likely rewards. Until a rare reward comes, a worse arm looks best.
 TABLES = {
     "adverts": [list_two_points(-c, 10 - c, n) for c, n in [(0.1, 2), (0.2, 3), (0.4, 10), (0.3, 5), (0.5, 6)]],
     "commission": [list_two_points(*arm) for arm in [(1.2, 20, 1), (1.0, 20, 6), (1.4, 20, 1), (1.3, 20, 2)]],
     "safe and risky": [*([[safe] * 100 for safe in (0.2, 0.22, 0.18)]), list_two_points(0.1, 1.0, 25), [0.0] * 100],
     "rare losses": [list_two_points(*arm) for arm in [(1.0, -9.0, 8), (0.7, -9.0, 1), (0.9, -9.0, 7)]],
     "long tail": [0.1 + 0.05 * LEVELS, 0.05 + 0.95 * LEVELS**5, 0.12 * LEVELS, 0.08 + 0.1 * LEVELS**3],
+    "baskets": [list_revenues(*page) for page in [(400, 2.5), (200, 3.2), (80, 4.9), (800, 1.8)]],
 }
 
 
@@ -43,7 +51,8 @@ class Tables:
         return np.vstack([self.streams.context.uniform(t), np.ones(self.streams.size)])
 
     def step(self, t, action):
-        return Feedback(self.table[action, self.streams.reward.integers(t, 100)], self.gaps[action])
+        drawn = self.streams.reward.integers(t, self.table.shape[1])
+        return Feedback(self.table[action, drawn], self.gaps[action])
 
 
 def build_arms(name):

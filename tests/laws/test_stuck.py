@@ -9,6 +9,7 @@ from bandits.cli.catalogue import RECOMMENDED_AGENTS
 from laws.skewed import TABLES, measure_stuck_share
 
 MOST_STUCK = 0.02
+MOST_STUCK_ON_BASKETS = 0.04  # the best page sells to 2 % of the visitors
 MOST_STUCK_IF_SLOW = 0.1  # in few replications; hashed_ucb breaks the law: see the limits in docs/contextual.md
 SLOW_AGENTS = ("hashed_ucb", "stacked_ucb")
 SETTINGS = {"horizon_index": ("alone", "graph"), "sharing_ucb": ("team",)}  # all others get a context
@@ -17,6 +18,7 @@ CASES = [
     for name in RECOMMENDED_AGENTS
     for setting in SETTINGS.get(name, ("context",))
     for table in TABLES
+    if (name, table) != ("stacked_ucb", "baskets")  # it lacks the rule for skewed rewards
 ]
 
 
@@ -25,7 +27,14 @@ CASES = [
 def test_few_replications_are_stuck(name, setting, table):
     share = measure_stuck_share(name, setting, table, 100 if name in SLOW_AGENTS else 1000)
 
-    assert share <= (MOST_STUCK_IF_SLOW if name in SLOW_AGENTS else MOST_STUCK)
+    most = MOST_STUCK_ON_BASKETS if table == "baskets" else MOST_STUCK
+    assert share <= (MOST_STUCK_IF_SLOW if name in SLOW_AGENTS else most)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "version"), [("linucb_auto", 4), ("hashed_ucb", 3)])
+def test_law_finds_that_contextual_agents_of_0_10_0_gave_up_large_baskets(name, version):
+    assert measure_stuck_share(agent(name, version=version), "context", "baskets", 100) > MOST_STUCK_IF_SLOW
 
 
 def test_law_finds_that_horizon_index_of_0_9_0_gave_up_a_risky_arm():

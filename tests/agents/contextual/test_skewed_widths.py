@@ -1,0 +1,88 @@
+"""The widths of `linucb_auto` and `hashed_ucb` where rewards are skewed, as the revenue of a visit is."""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+import pytest
+from agent_rules import cell_of, same_in_two_batches
+
+from bandits import Context, Policy, Problem, agent, environment, simulate
+from bandits.agents.contextual._regression import payouts, stakes
+
+VERSIONS = [("linucb_auto", 4), ("hashed_ucb", 3)]  # with one noise level for all arms
+ARMS = np.arange(600) % 3
+RATES = np.array([0.3, 0.04, 0.15])[ARMS]
+
+
+def draw_baskets():
+    random = np.random.default_rng(2)
+    return (random.random(ARMS.size) < RATES) * random.lognormal(np.array([1.0, 4.0, 2.0])[ARMS], 0.8)
+
+
+def compute_factors(rewards):
+    statistics = payouts.allocate_payouts(3, 1)
+    stakes.count_values_of_rows(ARMS, rewards - rewards[0], np.zeros((stakes.ROWS, 1)), statistics, np.zeros(1, bool))
+    return statistics[payouts.FACTOR, :, 0]
+
+
+def build_shop(**options):
+    revenues = pd.DataFrame(draw_baskets().reshape(-1, 3), columns=["a", "b", "c"])
+    visits = revenues.assign(x=np.linspace(-1.0, 1.0, len(revenues)))
+    return environment("scored", data=visits, scores=["a", "b", "c"], features=["x"], **options)
+
+
+@pytest.mark.parametrize(("unit", "shift"), [(1.0, 0.0), (1e-3, -7.0)])
+def test_factors_follow_the_formula_in_any_unit(unit, shift):
+    rewards = draw_baskets()
+    by_arm = rewards.reshape(-1, 3).T
+    large = 5.0 * (np.sort(by_arm.max(axis=1))[-2] - rewards.mean())
+    n_sales = by_arm.sum(axis=1) ** 2 / (by_arm**2).sum(axis=1)
+    variances = by_arm.var(axis=1) + large**2 / (1.0 + n_sales) / 200
+
+    expected = np.sqrt(variances / by_arm.var(axis=1).mean())
+
+    assert compute_factors(unit * rewards + shift) == pytest.approx(expected)
+
+
+@pytest.mark.parametrize("law", ["clicks", "prices", "normal", "stars", "losses"])
+def test_factors_are_1_unless_rewards_are_skewed(law):
+    random = np.random.default_rng(0)
+    sold = random.random(ARMS.size) < RATES
+    rewards = {
+        "clicks": 1.0 * sold,
+        "prices": sold * np.array([3.0, 50.0, 9.0])[ARMS],
+        "normal": random.normal(RATES, 1.0 + 3.0 * ARMS),
+        "stars": 1.0 + random.binomial(4, 0.4 + RATES),
+        "losses": -draw_baskets(),
+    }[law]
+
+    assert compute_factors(rewards).tolist() == [1.0, 1.0, 1.0]
+
+
+@pytest.mark.parametrize(("name", "version"), VERSIONS)
+def test_agent_plays_the_page_with_rare_large_baskets_more_than_with_one_noise_level(name, version):
+    players = [agent(name), agent(name, version=version)]
+    log = simulate(build_shop(), players, horizon=600, replications=32, checkpoints=1, extras=("pulls",))
+
+    current, former = (log.pulls(cell)[:, 1] for cell in log.cells)
+
+    assert current.mean() > 1.2 * former.mean()
+
+
+@pytest.mark.parametrize("name", ["linucb_auto", "hashed_ucb"])
+def test_bits_do_not_depend_on_the_batch(name):
+    same_in_two_batches(cell_of(build_shop(), agent(name)))
+
+
+@pytest.mark.parametrize(("name", "version"), [*VERSIONS, ("linucb_auto", 5), ("hashed_ucb", 4)])
+def test_saved_policy_keeps_its_version_and_its_widths(name, version, tmp_path):
+    policy = Policy(agent(name, version=version), Problem(n_arms=3, context=Context(n_features=1, per_arm=False)))
+    policy.learn(np.linspace(-1.0, 1.0, ARMS.size)[:, None], ARMS, draw_baskets())
+    policy.save(tmp_path / "shop.policy")
+
+    loaded = Policy.load(tmp_path / "shop.policy")._agent.payouts
+
+    assert np.array_equal(loaded, policy._agent.payouts)
+    factors = [] if (name, version) in VERSIONS else compute_factors(draw_baskets())
+    assert loaded[payouts.FACTOR :, :, 0].ravel() == pytest.approx(factors)
