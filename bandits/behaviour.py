@@ -94,6 +94,7 @@ class Behaviour:
     recognises_own_names = Since("0.8.0", binding=True)  # answer(), propensities() and n_learners
     step_gets_optional_reward = Since("0.8.0", binding=True)
     log_gets_estimate = Since("0.8.0", binding=True)
+    attacks_replace_marked_arms = Since("0.11.0")  # before, a malicious learner's `as_arm` arrived unchanged
 
     # Searches
     searches_record_versions = Since("0.3.0")

@@ -297,6 +297,17 @@ class Network:
             return pulls, sums
         return self._adversary.false_statistics(pulls, sums)
 
+    def draw_false_arms(self, t: int) -> IntArray | None:
+        """Return the arm that each malicious learner recommends in round t, (N, B), with -1 for honest learners.
+
+        The result is None if all learners are honest.
+        """
+        if self._adversary is None:
+            return None
+        offers = np.full_like(self.messages, -1)
+        offers[self._adversary.learners] = 0
+        return self._adversary.false_offers(t, offers)
+
     def describe_bypass(self, *, hears_lies: bool) -> list[str]:
         """Return a warning for an agent that shares data outside the network, if the agent escapes any fault."""
         escaped = list(self.faults)

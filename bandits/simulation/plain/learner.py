@@ -17,6 +17,8 @@ from typing import Any, TypeVar
 
 import numpy as np
 
+from ...active_pin import applies
+from ...behaviour import Behaviour
 from ...errors import PlayError, UnsupportedProblem
 from ...network import Network
 from ...numerics.global_generators import GeneratorSwitch
@@ -81,6 +83,8 @@ class LocalView:
     def as_arm(self, number: int) -> int:
         """Mark a number in a message as an arm: it then costs ``ceil(log2 K)`` bits, as for the built-in agents.
 
+        A marked arm counts as a recommendation: the network replaces the arm if the sender is malicious.
+
         Raises:
             ValueError: The number is not an arm.
         """
@@ -114,12 +118,13 @@ class PlainLearners(Adapter):
         self._mail: Mail | None = None
         messaging = read_messaging(learner_class)
         self._sends = messaging.sends
+        self._is_attacked = applies(Behaviour.attacks_replace_marked_arms)
         if messaging.needs_network and problem.network is None:
             raise UnsupportedProblem(_NO_NETWORK)
         if problem.network is not None and messaging.server is not None:
             self._connect_servers(problem.network, messaging.server, parameters)
         elif problem.network is not None:
-            self._mail = Mail(problem.network, problem.network.pairs.tolist(), problem.network.route)
+            self._mail = Mail(problem.network, problem.network.pairs.tolist(), problem.network.route, self._is_attacked)
 
         self._learners: dict[Position, Any] = {}
         for lane, number in np.ndindex(streams.used, self._n_learners):
@@ -164,7 +169,7 @@ class PlainLearners(Adapter):
         """Construct the server of each replication, with the parameters that its constructor names."""
         links = network.connect_server()
         number = self._n_learners
-        self._mail = Mail(network, [(number, learner) for learner in range(number)], links.upload)
+        self._mail = Mail(network, [(number, learner) for learner in range(number)], links.upload, self._is_attacked)
         self._replies = Mail(network, [(learner, number) for learner in range(number)], links.download)
 
         server_parameters = {name: value for name, value in parameters.items() if name in server.parameters}

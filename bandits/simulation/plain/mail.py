@@ -8,10 +8,11 @@ from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 
-from ...errors import PlayError
+from ...checks import is_whole
+from ...errors import PlayError, warn_at_caller
 from ...network import Network
 from ...numerics.arrays import BoolArray, IntArray
-from .messages import pack
+from .messages import Arm, pack
 
 
 class Node(Protocol):
@@ -79,13 +80,20 @@ class Mail:
         network: The network, for its delay and the size of an arm.
         pairs: Receiver and sender of each link.
         carry: Counts messages of given sizes on these links, (E, B), and returns whether each arrives.
+        is_attacked: Whether the network replaces the marked arms of malicious senders.
     """
 
     def __init__(
-        self, network: Network, pairs: Sequence[Sequence[int]], carry: Callable[[int, IntArray], BoolArray]
+        self,
+        network: Network,
+        pairs: Sequence[Sequence[int]],
+        carry: Callable[[int, IntArray], BoolArray],
+        is_attacked: bool = False,
     ) -> None:
         self.network = network
         self.carry = carry
+        self.is_attacked = is_attacked
+        self._has_warned = False
         self.n_links = len(pairs)
         self.links: dict[int, dict[int, int]] = {}  # by sender and receiver
         for link, (receiver, sender) in enumerate(pairs):
@@ -104,10 +112,12 @@ class Mail:
         active: Container[int],
     ) -> Traffic:
         """Collect the messages of the ``active`` lanes, and only then deliver any. Keys are (node, lane)."""
+        false_arms = self.network.draw_false_arms(t) if self.is_attacked else None
         messages = []
         for (sender, lane), node in senders.items():
             if lane in active and (outgoing := node.send(t)) is not None:
-                messages += self._build_messages(sender, lane, outgoing)
+                false_arm = -1 if false_arms is None else int(false_arms[sender, lane])
+                messages += self._build_messages(sender, lane, outgoing, false_arm)
 
         lanes = [message.lane for message in messages]
         if messages:
@@ -122,12 +132,11 @@ class Mail:
             receivers[message.receiver, message.lane].receive(t, message.sender, message.copy())
         return Traffic(set(lanes), {message.lane for message in due})
 
-    def _build_messages(self, sender: int, lane: int, outgoing: Any) -> list[_Message]:
+    def _build_messages(self, sender: int, lane: int, outgoing: Any, false_arm: int) -> list[_Message]:
         """Turn what ``send`` has returned into a message for each receiver."""
         links = self.links.get(sender, {})
-        arm_bits = self.network.bits_per_message
         if not isinstance(outgoing, Mapping):
-            packed = pack(outgoing, arm_bits)
+            packed = self._pack(outgoing, false_arm)
             return [_Message(link, receiver, sender, lane, *packed) for receiver, link in links.items()]
 
         for receiver in outgoing:
@@ -137,6 +146,16 @@ class Mail:
                     f"{list(links)}: a dict maps receivers to messages"
                 )
         return [
-            _Message(links[receiver], int(receiver), sender, lane, *pack(content, arm_bits))
+            _Message(links[receiver], int(receiver), sender, lane, *self._pack(content, false_arm))
             for receiver, content in outgoing.items()
         ]
+
+    def _pack(self, message: Any, false_arm: int) -> tuple[Callable[[], Any], int]:
+        """Pack a message, and warn once if a malicious learner seems to recommend an arm that is not marked."""
+        if false_arm >= 0 and not self._has_warned and is_whole(message) and not isinstance(message, Arm):
+            self._has_warned = True
+            warn_at_caller(
+                "send() of a malicious learner returns a whole number, which the attack leaves unchanged. If the "
+                "number recommends an arm, send view.as_arm(arm): built-in agents get false recommendations"
+            )
+        return pack(message, self.network.bits_per_message, false_arm)

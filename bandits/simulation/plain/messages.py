@@ -16,7 +16,7 @@ class Arm(int):
     __slots__ = ()
 
 
-def pack(message: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
+def pack(message: Any, arm_bits: int, false_arm: int = -1) -> tuple[Callable[[], Any], int]:
     """Take a snapshot of a message, so that sender and receivers share no memory.
 
     A tuple arrives as a tuple, and each of its fields keeps its type. A list is kept in the same way, except that a
@@ -26,6 +26,7 @@ def pack(message: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
     Args:
         message: What ``send`` has returned for a receiver.
         arm_bits: Size of an `Arm`.
+        false_arm: The arm that replaces every `Arm` of a malicious sender; -1 for an honest sender.
 
     Returns:
         A function that returns a copy for one receiver, and the bits of the message.
@@ -34,17 +35,18 @@ def pack(message: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
         TypeError: The message holds something other than numbers.
     """
     if isinstance(message, np.generic):
-        return message.item, _pack_field(message, arm_bits)[1]
-    return _pack_field(message, arm_bits)
+        return message.item, _pack_field(message, arm_bits, false_arm)[1]
+    return _pack_field(message, arm_bits, false_arm)
 
 
-def _pack_field(field: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
+def _pack_field(field: Any, arm_bits: int, false_arm: int) -> tuple[Callable[[], Any], int]:
     if isinstance(field, Arm):
-        return lambda: field, arm_bits
+        arm = field if false_arm < 0 else Arm(false_arm)
+        return lambda: arm, arm_bits
     if type(field) in (int, float):
         return lambda: field, 64
     if isinstance(field, tuple) or (isinstance(field, list) and not _is_array(field)):
-        parts = [_pack_field(part, arm_bits) for part in field]
+        parts = [_pack_field(part, arm_bits, false_arm) for part in field]
         rebuild = getattr(field, "_make", type(field))  # of a named tuple
         return lambda: rebuild([copy() for copy, _ in parts]), sum(bits for _, bits in parts)
 

@@ -33,6 +33,7 @@ from ..terms import (
     make_intrinsic,
     make_placeholder,
     require,
+    select,
     split,
     tag,
     untag,
@@ -63,7 +64,7 @@ def compile_routes(compiler: ClassCompiler, ends: Sequence[tuple[type, type]]) -
     for (sender, receiver), kind in zip(ends, sent, strict=True):
         if kind != UNKNOWN:
             with locate_refusals(getattr(sender, "send", None)):
-                kind = _copy_message(make_placeholder(kind), keeps_arms).kind
+                kind = _copy_message(make_placeholder(kind), as_term(-1), keeps_arms).kind
             Callee(receiver, "receive").compile(compiler, INT, INT, kind)
         routes.append(Route(sender, receiver, kind))
     return routes
@@ -96,6 +97,7 @@ class CompiledMail:
         self._sizes = np.full((mail.n_links, network.messages.shape[1]), -1)
         self._arrives: dict[int, BoolArray] = {}  # by round of arrival
         self._round = np.zeros(1, dtype=np.int64)
+        self._false_arms = np.full(self._receivers.shape[:2], -1)  # by sender and lane; a server is honest
 
         # A queue for each round in which messages are under way; that of round t has the number t mod their count.
         queue_kind = types.Optional(_make_queue_kind(route))
@@ -104,19 +106,25 @@ class CompiledMail:
 
     def exchange(self, t: int) -> None:
         """Collect the messages of round t, and deliver those that are due. Python runs only if there are any."""
-        arrays = (self._senders, self._links, self._starts, self._queues, self._sizes, self._round)
-        interpret_if(partial(self._send, t, self._mail.network.bits_per_message, *arrays), self._carry)
+        interpret_if(self._prepare_sending(t, self._senders), self._carry)
 
     def exchange_in_lanes(self, t: int, active: set[int]) -> Traffic:
         """Play one of several exchanges of round t in some lanes. Messages must have no delay."""
         senders = self._senders[np.isin(self._senders[:, LANE], list(active))]
-        arrays = (senders, self._links, self._starts, self._queues, self._sizes, self._round)
-        if not self._send(t, self._mail.network.bits_per_message, *arrays):
+        if not self._prepare_sending(t, senders)():
             return Traffic(set(), set())
 
         lanes = set(np.flatnonzero((self._sizes >= 0).any(axis=0)).tolist())
         self._carry()
         return Traffic(lanes, lanes)
+
+    def _prepare_sending(self, t: int, senders: IntArray) -> partial[bool]:
+        """Return the kernel that collects the messages of round t. A round with an attack is never captured."""
+        network = self._mail.network
+        if self._mail.is_attacked and (false_arms := network.draw_false_arms(t)) is not None:
+            self._false_arms[:-1] = false_arms
+        arrays = (senders, self._links, self._starts, self._queues, self._sizes, self._round, self._false_arms)
+        return partial(self._send, t, network.bits_per_message, *arrays)
 
     def _carry(self) -> None:
         t = int(self._round[0])
@@ -146,10 +154,10 @@ def _build_kernels(compiler: ClassCompiler, route: Route) -> tuple[Callable[...,
         return call(_address_to_all, outgoing, *neighbours)
 
     @make_intrinsic
-    def enqueue(slot: Term, row: Term, lane: Term, message: Term, arm_bits: Term) -> Term:
+    def enqueue(slot: Term, row: Term, lane: Term, message: Term, arm_bits: Term, false_arm: Term) -> Term:
         if route.message == UNKNOWN:
             return arm_bits
-        copied = _copy_message(message, _contains(route.message, ARM))
+        copied = _copy_message(message, false_arm, _contains(route.message, ARM))
         return in_order(call(_append, slot, slot_kind, (row, lane, copied)), _count_bits(message, arm_bits))
 
     @make_intrinsic
@@ -158,16 +166,17 @@ def _build_kernels(compiler: ClassCompiler, route: Route) -> tuple[Callable[...,
 
     def send_all(
         t: int, arm_bits: int, senders: IntArray, links: IntArray, starts: IntArray, queues: IntArray, sizes: IntArray,
-        now: IntArray,
-    ) -> bool:  # fmt: skip  # two rows are easier to read than eight
+        now: IntArray, false_arms: IntArray,
+    ) -> bool:  # fmt: skip  # two rows are easier to read than nine
         now[0] = t
         slot = queues[(t - 1) % len(queues)]
         for i in range(len(senders)):
             outgoing = send((senders[i, SCOPE], senders[i, RECORD], t))
             if outgoing is not None:
                 sender, lane = senders[i, LEARNER], senders[i, LANE]
+                false_arm = false_arms[sender, lane]
                 for row, message in address((outgoing, links, starts[sender], starts[sender + 1])):
-                    sizes[links[row, _LINK], lane] = enqueue((slot, row, lane, message, arm_bits))
+                    sizes[links[row, _LINK], lane] = enqueue((slot, row, lane, message, arm_bits, false_arm))
         return load(slot, slot_kind) is not None or load(queues[t % len(queues)], slot_kind) is not None
 
     def deliver_all(t: int, receivers: IntArray, links: IntArray, queues: IntArray, arrives: BoolArray) -> None:
@@ -201,16 +210,17 @@ def _contains(message: Kind, wanted: Kind) -> bool:
     return bool(message == wanted)
 
 
-def _copy_message(message: Term, keeps_arms: bool) -> Term:
+def _copy_message(message: Term, false_arm: Term, keeps_arms: bool) -> Term:
     message = convert(message, strip_none(message.kind))
     if message.family == UNION:
-        return by_cases(lambda case: _copy_message(case, keeps_arms), message)
+        return by_cases(partial(_copy_message, keeps_arms=keeps_arms), message, false_arm)
     if message.family == "tuple":
-        return as_term(tuple(_copy_message(part, keeps_arms) for part in split(message)))
+        return as_term(tuple(_copy_message(part, false_arm, keeps_arms) for part in split(message)))
     if message.family == "ndarray":
         return copy_in_c_order(message)
     if message.kind == ARM:
-        return message if keeps_arms else untag(message)
+        arm = select(call(operator.lt, false_arm, 0), untag(message), false_arm)
+        return tag(arm, ARM.family) if keeps_arms else arm
     if message.family != "number" and message.kind != UNKNOWN:
         raise NotCompilable(f"a {describe(message.kind)} from send is not compiled: send numbers, arrays or tuples")
     return message
