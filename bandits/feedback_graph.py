@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -15,6 +15,9 @@ from .numerics.arrays import BoolArray, FloatArray, IntArray
 from .numerics.capture import launch
 from .numerics.kernels import kernel, unsigned
 from .text.wording import file_size
+
+if TYPE_CHECKING:
+    from .network.edges import Edges
 
 MAX_DENSE_ARMS = 10_000  # a K x K matrix then takes 800 MB, and the code that uses it makes several
 
@@ -155,9 +158,16 @@ class FeedbackGraph:
         """Return the positions of an arm's edges in ``seen`` and ``sd``."""
         return slice(self.start[arm], self.start[arm + 1])
 
-    def probabilities(self, edge_probability: float) -> FloatArray:
-        """Return the probability that each edge fires, (E,): 1 for self-loops, and ``edge_probability`` otherwise."""
-        return np.where(self.played == self.seen, 1.0, edge_probability)
+    def probabilities(self, edge_probability: float | Edges) -> FloatArray:
+        """Return the probability that each edge fires, (E,): 1 for self-loops, and ``edge_probability`` otherwise.
+
+        ``edge_probability`` is one number, or a sparse matrix. Agents call `Problem.list_edge_probabilities` instead.
+        """
+        played = self.played
+        by_edge = edge_probability
+        if isinstance(edge_probability, tuple):
+            by_edge = edge_probability.look_up(played, self.seen)
+        return np.where(played == self.seen, 1.0, by_edge)
 
     def matrix(self) -> FloatArray:
         """Return a new noise matrix (K, K), whose row is the arm played, with infinity for no edge.

@@ -22,6 +22,7 @@ from .problem_features import BASIC, Feature, Layer
 
 if TYPE_CHECKING:
     from .network import Design, Inbox, Network
+    from .network.edges import Edges
     from .structure import Structure
 
 
@@ -177,6 +178,24 @@ class _NoiseMatrix:
         return matrix_or_graph
 
 
+class _EdgeProbability:
+    """Descriptor of the field ``edge_probability``, which gives one number, and refuses to stand for a matrix."""
+
+    def __set__(self, rewards: Rewards, number_or_matrix: float | Edges) -> None:
+        vars(rewards)["edge_probability"] = number_or_matrix
+
+    def __get__(self, rewards: Rewards | None, owner: type) -> float:
+        if rewards is None:
+            return 1.0
+        if rewards._has_unequal_edges:
+            raise UnsupportedProblem(
+                "reads problem.edge_probability as one number, but each edge has its own probability: use "
+                "problem.list_edge_probabilities(), which has an entry for each edge of problem.feedback_graph"
+            )
+        probability: float = vars(rewards)["edge_probability"]
+        return probability
+
+
 @dataclass(frozen=True, kw_only=True)
 class Rewards:
     """The feedback model of a problem: rewards, side observations and resource costs.
@@ -199,7 +218,9 @@ class Rewards:
             access. `feedback_graph` is the sparse form of either. Reading the matrix raises `UnsupportedProblem` where
             it would mislead: with an ``edge_probability`` below 1, or with ``graph_at``.
         edge_probability: Probability that an edge between different arms fires, independently of all others. Self-loops
-            always fire. An agent finds out which edges fired after it has played, from `Feedback.revealed`.
+            always fire. An agent finds out which edges fired after it has played, from `Feedback.revealed`. If edges
+            differ in their probability, reading this field raises `UnsupportedProblem`: `list_edge_probabilities`
+            works in both cases.
         graph_at: A time-varying graph: ``graph_at(t)`` is the `FeedbackGraph` of round t, which the agent may know
             before it plays; a stack if replications differ. `feedback_graph` then has every edge that a round may have.
             None if the graph is fixed.
@@ -223,9 +244,10 @@ class Rewards:
     family_parameter: float | None = None
     if TYPE_CHECKING:
         observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
-    else:  # as signatures show it; the descriptor is set below the class
+        edge_probability: _EdgeProbability = field(default=_EdgeProbability())
+    else:  # as signatures show them; the descriptors are set below the class
         observation_sd: FloatArray | FeedbackGraph | None = field(default=None, repr=False, compare=False)
-    edge_probability: float = 1.0
+        edge_probability: float = field(default=1.0, repr=False, compare=False)
     graph_at: Callable[[int], FeedbackGraph] | None = None
     adjacency_at: Callable[[int], BoolArray] | None = None
     varying_loops: tuple[int, ...] = ()
@@ -254,19 +276,36 @@ class Rewards:
         return self.feedback_graph.matrix()
 
     @property
+    def _has_unequal_edges(self) -> bool:
+        return isinstance(vars(self)["edge_probability"], tuple)
+
+    def list_edge_probabilities(self, graph: FeedbackGraph | None = None) -> FloatArray:
+        """Return the probability that each edge of a graph fires, (E,); by default, each edge of `feedback_graph`."""
+        graph = graph or self.feedback_graph
+        return np.empty(0) if graph is None else graph.probabilities(vars(self)["edge_probability"])
+
+    @property
+    def why_edges_fail(self) -> str | None:
+        """The reason why an edge of a round's graph may not fire; None if all edges always fire."""
+        if self._has_unequal_edges:
+            return "each edge of the feedback graph fires with its own probability"
+        if self.edge_probability < 1.0:
+            return f"the edges of the feedback graph fire with probability {self.edge_probability:g}"
+        return None
+
+    @property
     def why_graph_is_uncertain(self) -> str | None:
         """The reason why a play may not reveal all its neighbours in `feedback_graph`; None if it always does."""
         if self.graph_at is not None:
             return "the feedback graph changes from round to round"
-        if self.edge_probability < 1.0:
-            return f"the edges of the feedback graph fire with probability {self.edge_probability:g}"
-        return None
+        return self.why_edges_fail
 
     def replace(self, **changes: Any) -> Self:
         """Return a copy with other values in some fields. Unlike ``dataclasses.replace``, it makes no noise matrix."""
         if all(name in vars(self) and vars(self)[name] is value for name, value in changes.items()):
             return self  # immutable, so a copy in every batch would be wasted
-        changes.setdefault("observation_sd", vars(self)["observation_sd"])
+        for name in ("observation_sd", "edge_probability"):
+            changes.setdefault(name, vars(self)[name])
         return replace(self, **changes)
 
     def follow_adjacency(self, adjacency_at: Callable[[int], BoolArray]) -> Self:
@@ -291,6 +330,7 @@ def _select_round_graph(union: FeedbackGraph, adjacency_at: Callable[[int], Bool
 
 if not TYPE_CHECKING:
     Rewards.observation_sd = _NoiseMatrix()
+    Rewards.edge_probability = _EdgeProbability()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -397,13 +437,14 @@ class Problem(Truth, Population, Rewards, Arms):
     info: Mapping[str, Any] | None = field(default=None, compare=False, repr=False)
     layers: tuple[Layer, ...] = field(default=(), compare=False, repr=False)
 
-    if TYPE_CHECKING:  # in a frozen subclass, mypy would read the field with the type that it is set with
+    if TYPE_CHECKING:  # in a frozen subclass, mypy would read the fields with the types that they are set with
         observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
+        edge_probability: _EdgeProbability = field(default=_EdgeProbability())
 
     @cached_property
     def features(self) -> frozenset[Feature]:
         """The features of the problem, such as slates or sleeping arms: see `bandits.problem_features`."""
-        values = vars(self)  # bypasses the descriptor, which would make a sparse graph dense
+        values = vars(self)  # bypasses the descriptors, which would make a sparse graph dense
         features = {
             feature
             for feature, name, default in _list_feature_fields()

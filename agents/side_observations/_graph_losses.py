@@ -102,10 +102,10 @@ class GraphLossEstimator(DrawnArm):
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         check_subclass_follows_graph(self, problem)
-        if problem.edge_probability < 1.0:
+        if reason := problem.why_edges_fail:
             raise UnsupportedProblem(
-                "expects the same side observations from every play of an arm in a graph, but edges fire with "
-                f"probability {problem.edge_probability:g}: draw the edges in adjacency(t), under graph_feedback"
+                f"expects the same side observations from every play of an arm in a graph, but {reason}: draw the "
+                "edges in adjacency(t), under graph_feedback"
             )
 
         graph = problem.feedback_graph

@@ -11,6 +11,9 @@ j from a play of arm i (0 without that edge), each lane keeps for every arm j
 
 With ``w = sigma^-2`` the mean is the maximum-likelihood estimate, and ``width`` its standard deviation.
 
+With sleeping arms, a round of the opening is skipped if its arm is absent. An arm that the opening has missed keeps a
+huge width until it is observed.
+
 A problem without side information but with Gaussian rewards of known noise counts as a graph with only self-loops.
 """
 
@@ -29,6 +32,7 @@ from bandits.numerics.kernels import HUGE, inline, inverse_root, kernel, lean_ke
 from bandits.numerics.streams import Streams
 from bandits.problem import SparseFeedback
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
+from bandits.simulation.checking.used_names import is_package_code
 
 from .._capture import CapturedKernels
 from .._estimates import describe_outdated, where_observed
@@ -230,14 +234,29 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
 
     learns_from = ("reward", "observations")
     reads_revealed = True
+    leaves_out_arms = False
     _opens_along_varying_edges = True  # whether the opening waits for an edge that the union of known graphs has
     _weighs_by_round = True  # on a time-varying graph: by the round's precisions, and not by `weigh_edges`
+
+    def __init_subclass__(cls) -> None:
+        """Let a subclass with its own choice or update play sleeping arms only if that subclass declares so."""
+        super().__init_subclass__()
+        names = {"act", "choose", "update", "leaves_out_arms"}
+        nearest = next(base for base in cls.__mro__ if names & vars(base).keys())
+        declaring = next(base for base in cls.__mro__ if "leaves_out_arms" in vars(base))
+        if nearest is not declaring and is_package_code(declaring):
+            cls.leaves_out_arms = False
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
         if problem.varying_loops:
             raise UnsupportedProblem(
                 "needs the same self-loops in all rounds: remove self_loops=False, or use an agent that reads the "
                 "graph of each round"
+            )
+        if problem.absent is not None and problem.unseen_rewards.size:
+            raise UnsupportedProblem(
+                f"needs the observers of arm {problem.unseen_rewards[0]}, which has no self-loop, but these may sleep: "
+                "let every arm observe itself"
             )
         super().__init__(problem, streams, tie)
         self.side = SideInformation(problem)
@@ -325,7 +344,11 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         ``_opening_goes_on`` is true.
         """
         plays: IntArray | None = self._opening[t - 1] if t <= len(self._opening) else None
-        if self._edges_may_fail:
+        if self._problem.absent is not None:
+            if plays is not None:
+                absent = np.broadcast_to(self._problem.absent(t), self.mean.shape)
+                plays = np.where(absent[plays, np.arange(plays.size)], -1, plays)
+        elif self._edges_may_fail:
             if plays is None:
                 plays = np.full(self._action.size, -1)
             else:
@@ -368,9 +391,9 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         return where_observed(self.mean, self.information)
 
     def _can_capture(self) -> bool:
-        """Allow a capture after the opening, if the feedback graph is fixed."""
+        """Allow a capture after the opening, if the feedback graph is fixed and no arm sleeps."""
         has_fixed_graph = self._problem.has_side_observations and self._problem.graph_at is None
-        return has_fixed_graph and not self._opening_goes_on
+        return has_fixed_graph and self._problem.absent is None and not self._opening_goes_on
 
     def _allocate_revealed(self) -> Revealed:
         return Revealed.nothing(self.side.graph.max_degree, self._action.size)

@@ -34,16 +34,16 @@ class Edges(NamedTuple):
     precision: FloatArray
 
     @classmethod
-    def by_observer(cls, graph: FeedbackGraph, edge_probability: float = 1.0) -> Edges:
+    def by_observer(cls, graph: FeedbackGraph, probabilities: FloatArray | float = 1.0) -> Edges:
         """Return the edges grouped by observer: row i lists the arms that arm i observes."""
-        return cls(graph.start, graph.seen, compute_precisions(graph.sd) * graph.probabilities(edge_probability))
+        return cls(graph.start, graph.seen, compute_precisions(graph.sd) * probabilities)
 
     @classmethod
-    def by_observed(cls, graph: FeedbackGraph, edge_probability: float = 1.0) -> Edges:
+    def by_observed(cls, graph: FeedbackGraph, probabilities: FloatArray | float = 1.0) -> Edges:
         """Return the edges grouped by observed arm: row j lists the observers of arm j."""
         order = np.argsort(graph.seen, kind="stable")
         start = np.searchsorted(graph.seen[order], np.arange(graph.n_arms + 1))
-        return cls(start, graph.played[order], cls.by_observer(graph, edge_probability).precision[order])
+        return cls(start, graph.played[order], cls.by_observer(graph, probabilities).precision[order])
 
 
 def get_feedback_graph(problem: Problem) -> FeedbackGraph:
@@ -163,8 +163,9 @@ class SideInformation:
 
     def __init__(self, problem: Problem) -> None:
         self.graph = get_feedback_graph(problem)
-        self._shown = Edges.by_observer(self.graph, problem.edge_probability)
-        self._observers = Edges.by_observed(self.graph, problem.edge_probability)
+        probabilities = problem.list_edge_probabilities(self.graph)
+        self._shown = Edges.by_observer(self.graph, probabilities)
+        self._observers = Edges.by_observed(self.graph, probabilities)
         self.visible: BoolArray = self.best_precision > 0.0
         self.blind: BoolArray = self.visible & np.isinf(self.graph.own_sd)
         self.best_observer = self.best_observers(np.zeros((problem.n_arms, 1)))[:, 0].copy()

@@ -122,7 +122,7 @@ class HorizonIndex(CapturedKernels):
         self._problem = problem
         self._feedback_graph = graph
         precision = _compute_edge_precisions(graph.sd, is_bounded=span > 0.0)
-        probability = graph.probabilities(problem.edge_probability)
+        probability = problem.list_edge_probabilities(graph)
         self._graph = Graph(graph.start, graph.seen, precision, probability, graph.stride)
 
         sweep_every = max(1, math.isqrt(n_arms) // 3)

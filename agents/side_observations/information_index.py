@@ -209,7 +209,7 @@ class InformationIndex(CapturedKernels):
             if original is graph:
                 return converted
 
-        probabilities = graph.probabilities(self._problem.edge_probability)
+        probabilities = self._problem.list_edge_probabilities(graph)
         converted = Graph(graph.start, graph.seen, compute_precisions(graph.sd), probabilities, graph.stride)
         if self._problem.adjacency_at is None:
             self._graphs.append((graph, converted))

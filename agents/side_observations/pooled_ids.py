@@ -63,7 +63,7 @@ class PooledIDS(PooledPolicy):
         graph = self._problem.graph_at(t)
         is_edge = np.moveaxis(graph.adjacency(), -1, 0)
         precisions = np.zeros(is_edge.shape)
-        precisions[is_edge] = compute_precisions(graph.sd) * graph.probabilities(self._problem.edge_probability)
+        precisions[is_edge] = compute_precisions(graph.sd) * self._problem.list_edge_probabilities(graph)
         return precisions
 
 

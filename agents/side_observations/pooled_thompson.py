@@ -7,7 +7,7 @@ Once every arm has been observed, the agent plays the arm with the largest sampl
 where mean is the precision-weighted mean of all observations of arm j, and information the sum of their precisions.
 Without side information this is Gaussian Thompson sampling [1], whose regret matches the Lai-Robbins bound to first
 order. With side information, the agent is a natural baseline and not the algorithm of a paper; no arm is played for its
-side observations.
+side observations. With sleeping arms, the agent plays the available arm with the largest sample.
 
 Limit: an arm that does not observe itself is played whenever its sample is the largest, which gives no information
 about that arm. If no other played arm observes that arm either, the estimate is not corrected, and the
@@ -43,12 +43,16 @@ class PooledThompson(PooledPolicy):
 
     follows_graph = True
     graph_per_replication = True
+    leaves_out_arms = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)
+        self._stream = streams.agent
         self._key = streams.agent.key
         self._normals = np.empty((2, streams.size))
 
     def choose(self, t: int) -> IntArray:
+        if self._problem.absent is not None:
+            return self.largest(t, self.mean + self.width * self._stream.normals(t, self.n_arms))
         launch(thompson_gaussian.choose, self._key, self.mean, self.width, self._normals, self._best, t, self._action)
         return self._action

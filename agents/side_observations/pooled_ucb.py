@@ -9,6 +9,8 @@ For Gaussian noise this is KL-UCB's index, too. With side information the agent 
 of a paper: no arm is played for its side observations, so the regret may stay far above the constant of the
 lower bound. Without side information, the agent is Gaussian KL-UCB, with O(sum sd^2 / gap * log T) regret.
 
+With sleeping arms, the agent plays the available arm with the largest index. Every arm must then observe itself.
+
 An arm that does not observe itself is played only if it is certainly the best,
 
     mean[j] - r[j] >= max of mean[k] + r[k] over the others,    r = sqrt(2 f(t) / information)
@@ -58,6 +60,7 @@ class PooledUCB(PooledPolicy):
 
     follows_graph = True
     graph_per_replication = True
+    leaves_out_arms = True
     _limits_observer_cost = True  # see `is_overpaid`
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
@@ -76,7 +79,8 @@ class PooledUCB(PooledPolicy):
         launch(ucb1.write_index, self.mean, self.width, self._ones, self._factor(t), out)
 
     def choose(self, t: int) -> IntArray:
-        if self._tie is None and not self._any_blind and is_built_in(self.index) and is_built_in(self.largest):
+        takes_first_of_all = self._tie is None and self._problem.absent is None
+        if takes_first_of_all and not self._any_blind and is_built_in(self.index) and is_built_in(self.largest):
             launch(ucb1.choose, self.mean, self.width, self._ones, self._factor(t), self._action, self._best)
             return self._action
 

@@ -9,8 +9,8 @@ is O(log T), and the constant a sum over a clique cover of the feedback graph ra
 
 For Bernoulli rewards ``scale`` is 1, as in [1]. For Gaussian rewards, which [1] does not have, ``scale`` is the largest
 noise level with which the arm may be observed, so that the bonus holds for all of its observations; where there is only
-one level this is `pooled_ucb`. An arm that does not observe itself is handled as in `pooled_ucb`. If the noise
-level of an edge differs between rounds, ``scale`` counts the edge's lowest level, with a warning.
+one level this is `pooled_ucb`. Sleeping arms and arms without a self-loop are handled as in `pooled_ucb`. If the
+noise level of an edge differs between rounds, ``scale`` counts the edge's lowest level, with a warning.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
@@ -45,6 +45,7 @@ class UCBN(PooledUCB):
     """
 
     graph_per_replication = True
+    leaves_out_arms = True
     _opens_along_varying_edges = False
     _weighs_by_round = False
 

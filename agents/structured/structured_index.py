@@ -100,7 +100,7 @@ class StructuredIndex:
         self._problem = problem
         self._used = streams.used
         self._graph, low, span = read_noise(problem)
-        self._edges = Edges.by_observer(self._graph, problem.edge_probability)
+        self._edges = Edges.by_observer(self._graph, problem.list_edge_probabilities(self._graph))
         structure = problem.structure or Structure(n_arms)
         doubt = self._unimodal_doubt if structure.unimodal else 0.0
         self._rule = Rule(float(a), float(c), doubt, float(self._graph.sd.max(initial=0.0)), low, span)

@@ -18,7 +18,7 @@ from .edges import Edges, complete_edges, edges_to_peers, matrix_to_edges
 from .links import Links, Questions, accumulate_weights
 from .messages import Arrays, Messages
 from .mixing import Mixer, compute_metropolis_weights
-from .schedule import ActiveLinks, LinkSchedule
+from .schedule import ActiveLinks, LinkSchedule, remove_idle_links
 from .server import Server, ServerMixer
 
 Responder = Callable[[IntArray], tuple[NDArray[Any], IntArray]]
@@ -45,13 +45,15 @@ class Network:
         relayed: Whether a server relays all messages between learners. Each message then counts twice.
         active_links: The links of each round: see `LinkSchedule`.
         max_exchanges: Largest number of exchanges between plain learners in a round.
+        joins: The first round in which each learner sends and receives. Default: round 1 for all.
 
     Attributes:
         messages: Number of messages to each learner so far, including lost messages, shape (N, B).
         bits: Size of these messages in bits, and of the learner's requests for arrays, shape (N, B).
         delay, max_exchanges: As given.
         faults: Names of the faults in force, among "loss", "budget", "away", "splits" and "active_links".
-        reliable: Whether every message arrives, perhaps late: there is none of these faults.
+        reliable: Whether every message arrives, perhaps late: there is none of these faults, and no learner joins
+            late.
         silent: Whether no message ever arrives, because the loss is 1 or the budget 0.
         complete: Whether all learners are each other's neighbours.
         forgers: The malicious learners that relay their own statistics in the name of others, shape (L,).
@@ -71,9 +73,13 @@ class Network:
         adversary: Adversary | None = None,
         cuts_in_transit: bool = True,
         relayed: bool = False,
-        active_links: ActiveLinks = "all",
+        active_links: ActiveLinks | Edges = "all",
         max_exchanges: int = 1,
+        joins: Sequence[int] = (),
     ) -> None:
+        if isinstance(active_links, Edges):
+            links = complete_edges(gossip) if isinstance(gossip, int) else matrix_to_edges(gossip)
+            gossip = remove_idle_links(links, active_links)
         if isinstance(gossip, int):
             self.n_learners = gossip
             self.complete = True
@@ -85,7 +91,10 @@ class Network:
         self.bits_per_message = max(1, (n_arms - 1).bit_length())
         schedule = None if active_links == "all" else LinkSchedule(stream, self.neighbours, active_links)
         hops = 2 if relayed else 1
-        self._links = Links(stream, self.n_learners, delay, loss, budget, away, splits, cuts_in_transit, hops, schedule)
+        outages = [*away, *((learner, 1, first - 1) for learner, first in enumerate(joins) if first > 1)]
+        self._links = Links(
+            stream, self.n_learners, delay, loss, budget, outages, splits, cuts_in_transit, hops, schedule
+        )
         self._stream = stream
         self._relayed = relayed
         self.messages = self._links.messages
@@ -95,7 +104,7 @@ class Network:
         has_fault = {"loss": loss > 0, "budget": budget is not None, "away": len(away), "splits": len(splits)}
         has_fault["active_links"] = schedule is not None
         self.faults = [name for name, is_active in has_fault.items() if is_active]
-        self.reliable = not self.faults
+        self.reliable = not self.faults and not outages
         self.silent = loss == 1 or budget == 0
 
         self.forgers = np.empty(0, dtype=np.int64)

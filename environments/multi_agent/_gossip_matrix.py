@@ -23,6 +23,7 @@ from bandits.labels.matching import make_number_labels
 from bandits.network.edges import Edges, matrix_to_edges, pairs_to_edges
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
+from .._probabilities import store_probabilities
 from ._topologies import NETWORKS, build_named_network, draw_random_network
 from ._users import order_nodes_as_users
 
@@ -132,7 +133,7 @@ def resolve(
         resolved["learner_names"] = list(names)
     if size not in (None, default_size):  # stored declarations that rely on the default stay unchanged
         resolved.setdefault("n_learners", size)
-    return resolved
+    return store_probabilities(resolved, "active_links", names)
 
 
 def _read_network(

@@ -65,7 +65,7 @@ def _list_shared_properties(problem: Problem) -> dict[str, str]:
     if problem.context is not None:
         properties["n_features"] = problem.context.n_features
     if (graph := problem.feedback_graph) is not None:
-        properties["the feedback graph"] = (graph.start, graph.seen, graph.sd, problem.edge_probability)
+        properties["the feedback graph"] = (graph.start, graph.seen, graph.sd, problem.list_edge_probabilities())
     properties |= {f"info['{name}']": value for name, value in (problem.info or {}).items() if not callable(value)}
 
     with np.printoptions(threshold=2**62, floatmode="unique"):

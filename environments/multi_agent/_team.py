@@ -25,6 +25,7 @@ from bandits.simulation.wrappers.copies import Copies
 from bandits.text.docstrings import inherit_descriptions
 
 from .._base import BaseEnvironment
+from .._probabilities import is_matrix, read_probabilities
 from ..side_observations._feedback_graph import Draw
 from ._bandits import Bandits
 from ._gossip_matrix import Weights, gossip_matrix
@@ -56,8 +57,9 @@ class Team(BaseEnvironment):
             "each", replication r has graph r, and replications play one at a time.
         max_exchanges: Above 1, plain learners repeat ``send`` and ``receive`` after each round until no learner or
             server sends. A message after this many exchanges is an error.
-        active_links: A time-varying network: the links that exist in a round. "all"; "random_pair", for one link; the
-            probability of each link; or lists of pairs that take turns, such as [[[0, 1]], [[1, 2], [0, 3]]].
+        active_links: A time-varying network: the links that exist in a round. "all"; "random_pair", for one link; one
+            probability for all links; a symmetric N x N matrix, dense or sparse, with the probability of each link; or
+            lists of pairs that take turns, such as [[[0, 1]], [[1, 2], [0, 3]]].
         peers: Largest group of learners of one bandit that may know each other. None means no limit.
         message_delay: Rounds until a message arrives.
         loss: Message loss: probability that a message is lost.
@@ -140,7 +142,7 @@ class Team(BaseEnvironment):
             adversary=self._adversary,
             cuts_in_transit=self._loses_messages_in_transit(),
             relayed=network == "server",
-            active_links=active_links,
+            active_links=_read_active_links(active_links, n_learners),
             max_exchanges=max_exchanges,
         )
         self._connect_learners(streams.first if draw == "each" else draw)
@@ -410,12 +412,18 @@ def _mark_honest(malicious: Sequence[int], attack: Attack, n_learners: int) -> B
     return honest
 
 
+def _read_active_links(active_links: Any, n_learners: int) -> ActiveLinks | Edges:
+    """Return the rule of the active links, with a matrix of probabilities in sparse form."""
+    rule: ActiveLinks | Edges = active_links
+    return read_probabilities("active_links", active_links, n_learners, "learner") if is_matrix(active_links) else rule
+
+
 def _check_draw(draw: Draw, network: object, active_links: ActiveLinks) -> None:
     if draw != "each":
         checks.at_least("draw", draw, 0)
     if draw and network != "erdos_renyi":
         raise ValueError(f"draw={draw!r} selects a random network: use network='erdos_renyi', or leave out draw")
-    if draw == "each" and isinstance(active_links, list | tuple):
+    if draw == "each" and isinstance(active_links, list | tuple) and not is_matrix(active_links):
         raise ValueError(
             "active_links lists pairs that a drawn network may lack: give a probability, or leave out draw"
         )

@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from bandits.feedback_graph import FeedbackGraph
+from bandits.network.edges import Edges
 from bandits.protocol import (
     Bound,
     BoundStatus,
@@ -18,7 +19,7 @@ from bandits.theory.information_lp import gaps, graph_bound
 
 
 def compute_gaussian_bound(
-    means: FloatArray, graphs: Sequence[FeedbackGraph], edge_probability: float, noise_factor: float
+    means: FloatArray, graphs: Sequence[FeedbackGraph], edge_probability: float | Edges, noise_factor: float
 ) -> Bound | None:
     """Return the bound for Gaussian arms with the means (K,), at the true noise."""
     graphs = [_make_deterministic(graph, noise_factor * graph.sd, edge_probability) for graph in graphs]
@@ -26,7 +27,7 @@ def compute_gaussian_bound(
 
 
 def compute_family_bound(
-    means: FloatArray, graphs: Sequence[FeedbackGraph], edge_probability: float, terms: FloatArray
+    means: FloatArray, graphs: Sequence[FeedbackGraph], edge_probability: float | Edges, terms: FloatArray
 ) -> Bound | None:
     """Return the bound for a family with one parameter, whose arms have the Lai-Robbins ``terms``, gap / KL, (K,).
 
@@ -59,6 +60,6 @@ def _solve_program(name: str, means: FloatArray, graphs: Sequence[FeedbackGraph]
     return Bound(name, np.array([solution.value]), allocation=allocation, status=find_bound_status(graphs))
 
 
-def _make_deterministic(graph: FeedbackGraph, sd: FloatArray, edge_probability: float) -> FeedbackGraph:
+def _make_deterministic(graph: FeedbackGraph, sd: FloatArray, edge_probability: float | Edges) -> FeedbackGraph:
     """Replace random edges of noise ``sd`` (E,) by noisier deterministic edges with the same expected information."""
     return replace(graph, sd=sd / np.sqrt(graph.probabilities(edge_probability)))

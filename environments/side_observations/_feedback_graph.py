@@ -274,7 +274,9 @@ def describe_graph(graph: object, problem: Problem, graphs: Graphs, noise_factor
 
     if problem.varying_loops and problem.adjacency_at is None:
         sentences.append("Lower bounds need the same self-loops in all rounds.")
-    if problem.edge_probability < 1:
+    if problem._has_unequal_edges:
+        sentences.append("Each edge fires with its own probability.")
+    elif problem.edge_probability < 1:
         sentences.append(f"Edges fire with probability {problem.edge_probability:g}.")
     if noise_factor != 1:
         sentences.append(f"The true noise, for which the bound holds, is {noise_factor:g} times what agents are told.")

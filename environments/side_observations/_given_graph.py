@@ -48,6 +48,7 @@ from bandits.labels.matching import (
 )
 from bandits.labels.record import Aligned, Record, keep_record
 
+from .._probabilities import store_probabilities
 from ._topologies import build_listed_edges
 
 MAX_ARMS = 200_000  # a run stores every edge as text
@@ -70,7 +71,8 @@ def resolve(
     inner_labels: Names = None,
 ) -> dict[str, Any]:
     """Return the values of `resolve_with_labels`, as a class's ``resolve``. The specification keeps the labels."""
-    return keep_record(resolve_with_labels(parameters, meanings, for_layer=for_layer, inner_labels=inner_labels))
+    resolved = keep_record(resolve_with_labels(parameters, meanings, for_layer=for_layer, inner_labels=inner_labels))
+    return store_probabilities(resolved, "edge_probability", resolved.get("arm_names"))
 
 
 def resolve_with_labels(

@@ -15,6 +15,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.theory.structured.instance import ObservedArms
 
+from .._probabilities import Probabilities
 from ..stochastic.bernoulli import bernoulli_lai_robbins
 from ._bounds import compute_family_bound, compute_gaussian_bound
 from ._feedback_graph import Instance
@@ -33,7 +34,7 @@ class GraphBandit(OnGraph):
     Args:
         streams: Random streams of the batch.
         instance: The means, and the feedback graph or several that take turns from round to round.
-        edge_probability: Probability that an edge between different arms fires.
+        edge_probability: Probability that an edge between different arms fires, or a matrix of these.
         arm_names: Name of each arm.
         noise_factor: True Gaussian noise as a multiple of the edges' noise levels; None for Bernoulli observations.
 
@@ -46,7 +47,7 @@ class GraphBandit(OnGraph):
         self,
         streams: Streams,
         instance: Instance,
-        edge_probability: float,
+        edge_probability: Probabilities,
         arm_names: Sequence[str] | None,
         noise_factor: float | None,
     ) -> None:

@@ -34,14 +34,14 @@ class Law(NamedTuple):
 
 
 class Edges(NamedTuple):
-    """A `FeedbackGraph` for kernels, with the probability that an edge between different arms fires."""
+    """A `FeedbackGraph` for kernels, with the probability that each edge fires, (E,); empty if all always fire."""
 
     start: IntArray
     seen: IntArray
     sd: FloatArray
     n_arms: int
     stride: int
-    probability: float
+    probability: FloatArray
 
 
 class Draws(NamedTuple):
@@ -108,7 +108,7 @@ def _list_revealed(key: Key, edges: Edges, draws: Draws, out: Revealed, t: int, 
         pair = -1
         for edge in range(edges.start[unsigned(row)], edges.start[unsigned(row + 1)]):
             j = edges.seen[unsigned(edge)]
-            if fail and j != played and uniform_at(key, b, t, edges.n_arms + j) >= edges.probability:
+            if fail and j != played and uniform_at(key, b, t, edges.n_arms + j) >= edges.probability[edge]:
                 continue
             out.arms.flat[unsigned(entry)] = j
             out.sd.flat[unsigned(entry)] = edges.sd[unsigned(edge)]
@@ -129,7 +129,7 @@ def draw_along_edges(
     t: int, action: IntArray, reward: FloatArray, regret: FloatArray,
 ) -> None:  # fmt: skip  # the state, and then the round
     """Draw the observations of the arms that each play reveals."""
-    if edges.probability < 1.0:
+    if edges.probability.size:
         n_draws = _list_revealed(key, edges, draws, out, t, action, True)
     else:  # a copy of the loop without the generator, whose state would fill the registers
         n_draws = _list_revealed(key, edges, draws, out, t, action, False)
@@ -160,7 +160,7 @@ def pick_along_edges(
     t: int, action: IntArray, reward: FloatArray,
 ) -> bool:  # fmt: skip  # the state, and then the round
     """List the rewards (K, B) that each play reveals, without absent arms; return whether all are finite."""
-    _list_revealed(key, edges, draws, out, t, action, edges.probability < 1.0)
+    _list_revealed(key, edges, draws, out, t, action, edges.probability.size > 0)
 
     are_finite = True
     for b in range(action.size):

@@ -27,6 +27,8 @@ from bandits.protocol import (
 from bandits.simulation.playing.unbatched import check_environment
 from bandits.simulation.specs import Spec
 
+from .._labels import find_arm_labels
+from .._probabilities import store_probabilities
 from ..stochastic._arms import Arms
 from ..stochastic.arms import AnyArms
 from ._adjacency import check_adjacency, has_adjacency_of_round
@@ -52,7 +54,11 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Replace a file, matrix or object by its edges, between the positions of the inner environment's arms."""
     labels = parameters["of"].arm_labels if "of" in parameters else None
     arguments = keep_record(number_listed_arms(parameters, get_record(), labels))
-    return follow_labels(_store_edges(arguments), labels)
+    arguments = _store_edges(arguments)
+    names = arguments.get("arm_names")
+    if names is None and hasattr(arguments.get("edge_probability"), "columns") and "of" in arguments:
+        names = find_arm_labels(arguments["of"])
+    return follow_labels(store_probabilities(arguments, "edge_probability", names), labels)
 
 
 def _store_edges(arguments: dict[str, Any]) -> dict[str, Any]:

@@ -32,6 +32,7 @@ from bandits.labels.record import Aligned, Record
 from bandits.protocol import Environment
 from bandits.simulation.specs import Spec
 
+from .._probabilities import holds_entries, is_matrix
 from ..adversarial.reward_sequence import RewardSequence
 from ..contextual.scored import Scored
 from ..stochastic.arms import AnyArms
@@ -112,8 +113,12 @@ def follow_labels(parameters: Mapping[str, Any], labels: Labels | None) -> dict[
         arguments["graph"] = renumber(arguments["graph"])
     if arguments.get("graphs"):
         arguments["graphs"] = list(map(renumber, arguments["graphs"]))
-    if np.shape(np.array(arguments.get("sigma"), dtype=object)) == (len(order), len(order)):
-        arguments["sigma"] = [[arguments["sigma"][i][j] for j in order] for i in order]
+    for name in ("sigma", "edge_probability"):
+        matrix: Any = arguments.get(name)
+        if np.shape(np.array(matrix, dtype=object)) == (len(order), len(order)):
+            arguments[name] = [[matrix[i][j] for j in order] for i in order]
+        elif is_matrix(matrix) and holds_entries(matrix):
+            arguments[name] = [*renumber(matrix[:2]), matrix[2]]
     return arguments | {"arm_names": list(labels)}
 
 

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from bandits import checks
 from bandits.feedback_graph import FeedbackGraph, Revealed
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.streams import Streams
@@ -18,9 +17,11 @@ from bandits.protocol import (
 )
 
 from .._base import BaseEnvironment
+from .._probabilities import Probabilities
 from ._bounds import find_bound_status
 from ._feedback_graph import Graphs
 from ._kernels import DRAWS_AT_ONCE, Draws, Edges
+from ._random_edges import read_random_edges
 
 
 class OnGraph(BaseEnvironment):
@@ -30,7 +31,7 @@ class OnGraph(BaseEnvironment):
         streams: Random streams of the batch.
         problem: The problem without its graph.
         graphs: The feedback graphs.
-        edge_probability: Probability that an edge between different arms fires.
+        edge_probability: Probability that an edge between different arms fires, or a matrix of these.
         draws_means: Whether each replication has its own means, and so its own bound.
 
     Attributes:
@@ -39,15 +40,19 @@ class OnGraph(BaseEnvironment):
     """
 
     def __init__(
-        self, streams: Streams, problem: Problem, graphs: Graphs, edge_probability: float, draws_means: bool = False
+        self,
+        streams: Streams,
+        problem: Problem,
+        graphs: Graphs,
+        edge_probability: Probabilities,
+        draws_means: bool = False,
     ) -> None:
-        checks.within("edge_probability", edge_probability, "(0, 1]")
+        graphs, self._edge_probability = read_random_edges(graphs, edge_probability)
         self._source = graphs
         self._varying_loops = graphs.list_varying_loops()
         self._is_drawn = draws_means or graphs.of_replication is not None
         self._first = streams.first
         self._lanes = np.arange(streams.size)
-        self._edge_probability = float(edge_probability)
         self.problem = problem
         self._set_graphs(graphs.first, _unite_graphs(graphs.first))
 
@@ -59,13 +64,15 @@ class OnGraph(BaseEnvironment):
 
         size = self._lanes.size
         n_arms = union.n_arms
-        self._edges = [
-            Edges(graph.start, graph.seen, graph.sd, n_arms, graph.stride, self._edge_probability) for graph in graphs
-        ]
+        self._edges = [self._convert_graph(graph) for graph in graphs]
         capacity = size * max(1, union.max_degree) + DRAWS_AT_ONCE
         self._draws = Draws(zeros(capacity, np.int64), zeros(capacity, np.int64), empty((2, capacity)))
         self._lists = Revealed.nothing(union.max_degree, size)
         self._sparse = SparseFeedback(empty(size), empty(size), lists=self._lists, n_arms=n_arms)
+
+    def _convert_graph(self, graph: FeedbackGraph) -> Edges:
+        probabilities = np.empty(0) if self._edge_probability == 1.0 else graph.probabilities(self._edge_probability)
+        return Edges(graph.start, graph.seen, graph.sd, graph.n_arms, graph.stride, probabilities)
 
     def set_problem(self, problem: Problem) -> None:
         """Set ``self.problem`` to this problem with the feedback graphs added."""

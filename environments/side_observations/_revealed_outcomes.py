@@ -23,6 +23,7 @@ from bandits.protocol import (
 from bandits.simulation.lanes import list_extras
 from bandits.simulation.outcomes import Outcomes, play_outcomes
 
+from .._probabilities import Probabilities
 from ..stochastic.arms import AnyArms
 from ._bounds import compute_family_bound
 from ._feedback_graph import Graphs
@@ -43,7 +44,7 @@ class RevealedOutcomes(OnGraph):
         outcomes: The environment's method ``outcomes``.
         inner_step: The environment's method ``step``.
         graphs: The feedback graphs.
-        edge_probability: Probability that an edge between different arms fires.
+        edge_probability: Probability that an edge between different arms fires, or a matrix of these.
         scales_noise: Whether the edges' noise levels differ from the revealed arms' Gaussian reward noise.
     """
 
@@ -54,7 +55,7 @@ class RevealedOutcomes(OnGraph):
         outcomes: Outcomes,
         inner_step: InnerStep,
         graphs: Graphs,
-        edge_probability: float,
+        edge_probability: Probabilities,
         scales_noise: bool,
     ) -> None:
         super().__init__(streams, inner.problem, graphs, edge_probability)

@@ -8,7 +8,6 @@ from bandits.errors import UnsupportedProblem
 from bandits.protocol import BoolArray, Problem, method
 
 from ._adjacency import check_adjacency
-from ._kernels import Edges
 from ._revealed_outcomes import RevealedOutcomes
 
 
@@ -35,8 +34,7 @@ class RoundGraphs(RevealedOutcomes):
 
         self._round = t
         self._adjacency = np.broadcast_to(adjacency, (n_arms, n_arms, self._lanes.size))
-        graph = self._union.select_edges(adjacency)
-        self._edges = [Edges(graph.start, graph.seen, graph.sd, n_arms, graph.stride, self._edge_probability)]
+        self._edges = [self._convert_graph(self._union.select_edges(adjacency))]
 
     def _get_adjacency(self, t: int) -> BoolArray:
         if t != self._round:

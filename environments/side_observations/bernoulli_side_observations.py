@@ -34,6 +34,7 @@ from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray
 
+from .._probabilities import Probabilities
 from ..stochastic import bernoulli
 from ._feedback_graph import Draw, Graph, build_instance, describe_graph, resolve
 from ._graph_bandit import GraphBandit
@@ -62,8 +63,9 @@ class BernoulliSideObservations(GraphBandit):
         weights: "ignore", to accept a graph with edge weights, which have no meaning here.
         arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
         attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
-        edge_probability: Probability that an edge between different arms fires, independently of all others. Agents
-            know the probability, and see after playing which edges fired. Self-loops always fire.
+        edge_probability: Probability that an edge between different arms fires, independently of all others. Or a K x K
+            matrix, dense or sparse, with the probability of each edge of the graph; the row is the arm played. Agents
+            know the probabilities, and see after playing which edges fired. Self-loops always fire.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs on the same arms, which take turns
             round by round. Agents know the graph of a round before they play.
         prior: Draw the means, and a random graph too, for each replication: "uniform", "uniform:0.1,0.9", "beta:2,5" or
@@ -96,7 +98,7 @@ class BernoulliSideObservations(GraphBandit):
         weights: Literal["ignore"] | None = None,
         arm_names: Sequence[str] | None = None,
         attachments: int | None = None,
-        edge_probability: float = 1.0,
+        edge_probability: Probabilities = 1.0,
         graphs: Sequence[Graph] | None = None,
         prior: str | None = None,
     ) -> None:

@@ -40,6 +40,7 @@ from bandits.protocol import FloatArray
 from bandits.simulation.declaring.classes import read_parameters
 
 from .._labels import Axes
+from .._probabilities import Probabilities
 from ..stochastic import gaussian
 from ._feedback_graph import Draw, Graph, Sigma, Weights, build_instance, describe_graph, resolve
 from ._graph_bandit import GraphBandit
@@ -89,8 +90,9 @@ class GaussianSideObservations(GraphBandit):
             ``sigma``.
         arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
         attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
-        edge_probability: Probability that an edge between different arms fires, independently of all others. Agents
-            know the probability, and see after playing which edges fired. Self-loops always fire.
+        edge_probability: Probability that an edge between different arms fires, independently of all others. Or a K x K
+            matrix, dense or sparse, with the probability of each edge of the graph; the row is the arm played. Agents
+            know the probabilities, and see after playing which edges fired. Self-loops always fire.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs on the same arms, which take turns
             round by round. Agents know the graph of a round before they play.
         noise_factor: The true standard deviations as a multiple of ``sigma``. Agents are told only ``sigma``.
@@ -145,7 +147,7 @@ class GaussianSideObservations(GraphBandit):
         weights: Weights | None = None,
         arm_names: Sequence[str] | None = None,
         attachments: int | None = None,
-        edge_probability: float = 1.0,
+        edge_probability: Probabilities = 1.0,
         graphs: Sequence[Graph] | None = None,
         noise_factor: float = 1.0,
         edge_sd: Sequence[float] | None = None,

@@ -56,6 +56,7 @@ from bandits.simulation.recording.agent_log import list_players, unwrap
 from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.observation_updates import ObservationUpdates
 
+from .._probabilities import Probabilities
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian
 from ._adjacency import has_adjacency_of_round, list_frozen_graph_warnings
@@ -98,7 +99,8 @@ class GraphFeedback:
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         self_loops: True: every arm observes itself. False: only the arms for which the graph has a self-loop. Default:
             true. Required if ``graph`` is an adjacency matrix in which only some arms have a self-loop.
-        edge_probability: Probability that an edge between different arms fires, independently of all others.
+        edge_probability: Probability that an edge between different arms fires, independently of all others. Or a K x K
+            matrix, dense or sparse, with the probability of each edge of the graph; the row is the arm played.
         density: Probability of each directed edge, for the graph "random".
         attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
         draw: Index 0, 1, 2, ... of a random graph. "each" draws one for each replication, from the seed of the run.
@@ -147,7 +149,7 @@ class GraphFeedback:
         graphs: Sequence[Graph] | None = None,
         directed: bool = False,
         self_loops: bool | None = None,
-        edge_probability: float = 1.0,
+        edge_probability: Probabilities = 1.0,
         density: float | None = None,
         attachments: int | None = None,
         draw: Draw = 0,
@@ -339,7 +341,7 @@ def _find_reward_sd(problem: Problem, scale: float | None) -> FloatArray:
 
 
 def _build_graph_bandit(
-    streams: Streams, arms: Gaussian | Bernoulli, graphs: Graphs, edge_probability: float
+    streams: Streams, arms: Gaussian | Bernoulli, graphs: Graphs, edge_probability: Probabilities
 ) -> GraphBandit:
     """Return the fast path for stationary arms, which draws only the ``outcomes`` that a play reveals."""
     means = arms.means[:, 0] if arms.means.shape[1] == 1 else arms.means

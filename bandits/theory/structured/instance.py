@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from ...feedback_graph import FeedbackGraph
+from ...network.edges import Edges
 from ...numerics.arrays import BoolArray, FloatArray
 from ...numerics.kernels import lean_kernel, log1p
 from ..information_lp import gaps
@@ -19,7 +20,7 @@ class ObservedArms:
         means: The true means, (K,).
         graphs: Feedback graphs that take turns. For Bernoulli arms, the noise levels are ignored.
         is_bernoulli: Whether observations are Bernoulli, not Gaussian.
-        edge_probability: Probability that an edge between different arms fires.
+        edge_probability: Probability that an edge between different arms fires, or a sparse matrix of these.
         noise_factor: True Gaussian noise as a multiple of the edges' noise levels.
 
     Attributes:
@@ -37,7 +38,7 @@ class ObservedArms:
         means: FloatArray,
         graphs: Sequence[FeedbackGraph],
         is_bernoulli: bool,
-        edge_probability: float = 1.0,
+        edge_probability: float | Edges = 1.0,
         noise_factor: float = 1.0,
     ) -> None:
         self.means = np.array(means, dtype=np.float64)
