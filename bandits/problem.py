@@ -349,9 +349,12 @@ class Population:
             ``absent`` and side observations have such an axis, too, where they differ between learners.
         arriving_learner: ``arriving_learner(t)`` is the one learner that plays in round t, int64 (B,). Contexts are
             this learner's. The actions of the others are ignored, and their rewards are 0. None if all learners play.
-        arrival_share: The share of the rounds in which each learner is expected to arrive, (N,); None if unknown.
-        max_plays: Set for the copy of an agent that plays as an arriving learner. Its ``horizon`` is the expected
-            number of its rounds, and it may have to play up to ``max_plays`` rounds.
+        active_learners: ``active_learners(t)`` marks the learners that play in round t, bool (N, B). The actions of the
+            others are ignored, and their rewards are 0. None if all learners play, or one arrives.
+        arrival_share: The share of the rounds in which each learner is expected to play, (N,); None if all learners
+            play in every round, or if the shares are unknown.
+        max_plays: Set for the copy of an agent that plays only in some rounds. Its ``horizon`` is the expected number
+            of its rounds, and it may have to play up to ``max_plays`` rounds.
         allows_idle: Whether a learner may sit out a round, with the arm -1.
         inbox: Lists the rewards that reach the learners in a round. The engine sets this field.
     """
@@ -363,13 +366,21 @@ class Population:
     play_in_turn: Callable[[int, IntArray, IntArray], FloatArray] | None = None
     context_per_learner: bool = False
     arriving_learner: Callable[[int], IntArray] | None = None
+    active_learners: Callable[[int], BoolArray] | None = None
     arrival_share: FloatArray | None = None
     max_plays: int | None = None
     allows_idle: bool = False
     inbox: Inbox | None = None
 
+    @property
+    def all_learners_play(self) -> bool:
+        """Whether every learner is due in every round."""
+        return self.arriving_learner is None and self.active_learners is None
+
     def mask_idle(self, t: int, action: IntArray) -> IntArray:
         """Return the action of round t with -1 for the learners that do not play in that round."""
+        if self.active_learners is not None:
+            return np.where(self.active_learners(t), action, -1)
         if self.arriving_learner is None:
             return action
         return np.where(np.arange(len(action))[:, None] == self.arriving_learner(t), action, -1)
@@ -404,7 +415,7 @@ class Problem(Truth, Population, Rewards, Arms):
       ``graph_at``, ``adjacency_at``, ``varying_loops``, ``noise_is_nominal``, ``budgets``, ``n_items``,
       ``extra_names``.
     - `Population`: ``n_learners``, ``network``, ``design``, ``bandit``, ``play_in_turn``, ``context_per_learner``,
-      ``arriving_learner``, ``allows_idle``, ``inbox``.
+      ``arriving_learner``, ``active_learners``, ``allows_idle``, ``inbox``.
     - `Truth`: ``best_action``, ``informed_action``, ``best_single_arm``.
 
     Attributes:

@@ -34,9 +34,10 @@ class Feature(Enum):
 
     MULTI_AGENT = (
         "multi-agent bandits",
-        ("n_learners", "network", "design", "bandit", "play_in_turn", "context_per_learner", "inbox"),
+        ("n_learners", "network", "design", "bandit", "play_in_turn", "context_per_learner", "inbox", "arrival_share"),
     )
-    ARRIVING_LEARNERS = "learners that arrive one at a time", ("arriving_learner", "arrival_share")
+    ARRIVING_LEARNERS = "learners that arrive one at a time", ("arriving_learner",)
+    INACTIVE_LEARNERS = "learners that are not always active", ("active_learners",)
     EPISODES = "episodes", ("episode",)
     POINTS = "continuous optimisation", ("box",)
     SLEEPING_ARMS = "sleeping arms", ("absent",)

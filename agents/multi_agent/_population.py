@@ -32,6 +32,17 @@ from ._noise import ArmNoise
 
 T = TypeVar("T")
 
+_ALTERNATIVES = "use a single-learner agent, which plays as independent copies, or write a class for one learner"
+_WHY_NEEDED = {
+    "n_learners": "needs a multi-agent environment, but this one has a single learner: run it on collaborative",
+    "network": f"sends messages, but the environment has no network: {_ALTERNATIVES}",
+    "play_in_turn": f"plays its learners in turn, but the environment takes all their arms at once: {_ALTERNATIVES}",
+    **dict.fromkeys(
+        ("bandit", "design"),
+        f"needs learners that play separate bandits, but here they share one environment: {_ALTERNATIVES}",
+    ),
+}
+
 
 @inline
 def bonus_factor(scale: float, alpha: float, t: int) -> float:
@@ -244,9 +255,7 @@ def require_field(value: T | None, name: str) -> T:
         UnsupportedProblem: The field is None.
     """
     if value is None:
-        raise UnsupportedProblem(
-            f"needs a multi-agent environment, got a problem without {name}: use the environment collaborative"
-        )
+        raise UnsupportedProblem(_WHY_NEEDED.get(name, f"needs problem.{name}: use the environment multi_agent"))
     return value
 
 

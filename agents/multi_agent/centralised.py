@@ -9,7 +9,8 @@ So the group regret of a bandit after T rounds is that of ``learner`` alone afte
 optimal learner this regret matches the lower bound of `collaborative` to first order. The agent is a reference, not an
 algorithm for the setting: it knows who shares a bandit and sends no messages, so network faults have no effect.
 
-Where one learner arrives in each round, the copy of that learner's bandit plays.
+Where one learner arrives in each round, the copy of that learner's bandit plays. Inactive learners skip
+their turns, and the copy counts only the turns that it plays.
 """
 
 from __future__ import annotations
@@ -58,6 +59,7 @@ class Centralised:
     knows_bandits = True
     plays_in_turn = True
     plays_arriving_learners = True
+    plays_inactive_learners = True
     takes_delayed_rewards = True
     leaves_out_arms = True  # if the learner does
     later_parameters = ("pooled",)
@@ -71,6 +73,7 @@ class Centralised:
         if pooled or (problem.design is not None and problem.design.has_common_objective):
             bandit = np.zeros_like(bandit)
         self._action = np.empty((bandit.size, streams.size), dtype=np.int64)
+        self._problem = problem
         self._arriving = None
         if problem.arriving_learner is not None:
             self._arriving = build_arriving_copies(learner, problem, streams, bandit)
@@ -82,8 +85,12 @@ class Centralised:
                 "plays its learners in turn, each with its reward at once and nothing else: for delayed rewards, side "
                 "observations or information about a round, use multi_agent with arrival='cyclic'"
             )
-        self._problem = problem
         self._play = require_field(problem.play_in_turn, "play_in_turn")
+        self._active = None
+        if problem.active_learners is not None:
+            self._active = build_arriving_copies(learner, problem.add_layer(_TURNS), streams, bandit)
+            return
+
         self._regret = np.full(streams.size, np.nan)  # hidden from agents
         self._round = 0
 
@@ -107,6 +114,8 @@ class Centralised:
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._arriving is not None:
             return self._arriving.act(t, context)
+        if self._active is not None:
+            return self._active.play_in_turn(t, context, self._play)
         if t == self._round:  # asked again: every learner has played
             return self._action
 

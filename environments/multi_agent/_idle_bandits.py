@@ -65,6 +65,6 @@ def keep_state(environment: object, is_idle: BoolArray) -> Iterator[None]:
 
 def _make_error(name: object) -> PlayError:
     return PlayError(
-        f"only the arriving learner's bandit takes a step, but the change of '{name}' cannot be undone in the other "
-        "bandits: let the constructor make it an array whose last axis is the replication, or use arrival='cyclic'"
+        f"a bandit takes a step only where its learner plays, but the change of '{name}' cannot be undone in the other "
+        "replications: let the constructor make it an array whose last axis is the replication, or write a plain class"
     )

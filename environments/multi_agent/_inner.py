@@ -156,7 +156,11 @@ class InnerBandits(Bandits):
 
 
 class SimultaneousLearners(InnerBandits):
-    """All learners play in every round, each in its own environment. Arrays get an axis of learners: (.., N, B)."""
+    """The learners play at the same time, each in its own environment. Arrays get an axis of learners: (.., N, B).
+
+    Attributes:
+        array_states: For each learner, the environment on arrays whose step is undone where the learner is inactive.
+    """
 
     def __init__(
         self,
@@ -168,6 +172,7 @@ class SimultaneousLearners(InnerBandits):
         super().__init__(streams, environments, bandit, np.arange(bandit.size))
         self._own_streams = own_streams
         self._early_feedback: dict[int, Feedback] = {}  # by learner
+        self.array_states: Sequence[object | None] = [None] * bandit.size
 
     def _combine(self, arrays: Sequence[NDArray[Any]]) -> NDArray[Any]:
         return np.ascontiguousarray(np.stack(arrays, axis=-2))
@@ -187,7 +192,8 @@ class SimultaneousLearners(InnerBandits):
 
     def play_early(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
         for learner, learner_arm in zip(learners, arm, strict=True):
-            self._early_feedback[learner] = self._play(learner, t, self._validators[learner].action(learner_arm.copy()))
+            self._validators[learner].action(np.maximum(learner_arm, 0))
+            self._early_feedback[learner] = self._play_some(learner, t, learner_arm.astype(np.int64))
         return np.stack([self._early_feedback[learner].reward for learner in learners])
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -202,20 +208,28 @@ class SimultaneousLearners(InnerBandits):
         return attach_extras(self._add_observations(feedbacks, list(action)), extras, action.shape)
 
     def step_some(self, t: int, action: IntArray) -> Feedback:
-        if self._skips_steps and not self.problem.has_side_observations:
-            return self.step(t, action)
-
-        # A graph needs an arm. The streams tell the environment inside the graph where to take no step.
-        is_idle = action < 0
-        any_arm = 0 if self.problem.absent is None else self.problem.absent(t).argmin(axis=0)
-        for streams, is_learner_idle in zip(self._own_streams, is_idle, strict=True):
-            streams.is_idle = is_learner_idle
-        feedback = self.step(t, np.where(is_idle, any_arm, action))
-        for streams in self._own_streams:
-            streams.is_idle = None
+        for learner, arm in enumerate(action):
+            if learner not in self._early_feedback:
+                self._early_feedback[learner] = self._play_some(learner, t, arm)
+        feedback = self.step(t, np.maximum(action, 0))
 
         if isinstance(feedback, SparseFeedback) and feedback.lists is not None:
-            feedback.lists.count[is_idle] = 0
+            feedback.lists.count[action < 0] = 0
+        return feedback
+
+    def _play_some(self, learner: int, t: int, arm: IntArray) -> Feedback:
+        """Play one learner's arms, (B,), with -1 where the learner does not play."""
+        if arm.min() >= 0 or (self._skips_steps and not self.problem.has_side_observations):
+            return self._play(learner, t, arm)
+
+        # A graph needs an arm. The streams tell the environment inside the graph where to take no step.
+        absent = self.environments[learner].problem.absent
+        any_arm = 0 if absent is None else absent(t).argmin(axis=0)
+        is_idle = self._own_streams[learner].is_idle = arm < 0
+        state = None if self._skips_steps else self.array_states[learner]
+        with nullcontext() if state is None else keep_state(state, is_idle):
+            feedback = self._play(learner, t, np.where(is_idle, any_arm, arm))
+        self._own_streams[learner].is_idle = None
         return feedback
 
     def collect_columns(self, t: int) -> dict[str, NDArray[Any]]:

@@ -61,7 +61,7 @@ class StationaryBandits(Bandits):
             self._round_of_noise = t
 
         reward = np.empty(arm.shape)
-        pay_learners(self._instance, learners, self._outcome.noise, arm, reward, np.empty(arm.shape))
+        pay_learners(self._instance, learners, self._outcome.noise, np.maximum(arm, 0), reward, np.empty(arm.shape))
         return reward
 
     def get_means(self, t: int) -> FloatArray:

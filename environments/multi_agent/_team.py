@@ -105,6 +105,7 @@ class Team(BaseEnvironment):
         attack: Attack,
         draw: Draw = 0,
         max_exchanges: int = 1,
+        joins: Sequence[int] = (),
     ) -> None:
         n_learners = bandits.bandit.size
         checks.at_least("message_delay", message_delay, 0)
@@ -144,6 +145,7 @@ class Team(BaseEnvironment):
             relayed=network == "server",
             active_links=_read_active_links(active_links, n_learners),
             max_exchanges=max_exchanges,
+            joins=joins,
         )
         self._connect_learners(streams.first if draw == "each" else draw)
         self.note = None
@@ -213,6 +215,8 @@ class Team(BaseEnvironment):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round of all learners: action, reward and regret are (N, B)."""
+        if self.problem.active_learners is not None:
+            action = self.problem.mask_idle(t, action)
         if self._any_has_played:
             if (action != self._played)[self._has_played].any():
                 raise ValueError(
@@ -252,6 +256,8 @@ class Team(BaseEnvironment):
             raise ValueError(
                 f"one of the learners {learners.tolist()} has already played in this round: each plays once"
             )
+        if self.problem.active_learners is not None:
+            arm = np.where(self.problem.active_learners(t)[learners], arm, -1)
         self._has_played[learners] = self._any_has_played = True
         self._played[learners] = arm
         return self._bandits.play_early(t, learners, arm)
@@ -275,7 +281,7 @@ class Team(BaseEnvironment):
             self._watched = agent
         are_copies = any(isinstance(player, Copies) for player in list_players(agent))
         self._learners_stop_apart = are_copies and supports(agent, SupportsRecommendation)
-        self._may_idle = not is_package_code(type(agent))
+        self._may_idle = not is_package_code(type(agent)) or self.problem.active_learners is not None
         # A baseline that bypasses the network is not affected by faults or attacks.
         self._falsifies_rewards = not Abilities.of(agent).shares_outside_network
 

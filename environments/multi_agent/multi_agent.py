@@ -2,9 +2,9 @@
 
 The learners of a bandit share its *instance*: all that the environment draws from ``streams.instance``, such as means,
 a parameter vector or a drift. With a plain class, the learners share the draws from ``world_rng``, or without that
-parameter the constructor's draws. Contexts, noise and any state that plays change are each learner's own. Either all
-learners play in every round, or one learner arrives per round, as in federated and recommender systems. Arriving
-learners of a bandit play one environment, and so share its state.
+parameter the constructor's draws. Contexts, noise and any state that plays change are each learner's own. Either the
+learners play at the same time, each in every round or with its own probability, or one learner arrives per round, as in
+federated and recommender systems. Arriving learners of a bandit play one environment, and so share its state.
 
 On `bernoulli` and `gaussian` with given means, the layer gives bit for bit the results of `collaborative`.
 
@@ -46,7 +46,7 @@ from bandits.network.schedule import ActiveLinks
 from bandits.numerics.learner_streams import LearnerStreams
 from bandits.numerics.streams import Streams
 from bandits.problem_features import BATCHED_FEEDBACK, RESULTS, Layer, RoundValue
-from bandits.protocol import Agent, Bound, Environment, Feedback, FloatArray, IntArray, Traits
+from bandits.protocol import Agent, Bound, Environment, Feedback, FloatArray, IntArray, Problem, Traits
 from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.checking.declarations import list_ignored_traits
 from bandits.simulation.outcomes import why_no_outcomes
@@ -59,6 +59,7 @@ from ..adversarial.reward_sequence import RewardSequence, is_adversarial
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian
 from ..stochastic.jumping import Jumping
+from ._activity import Activity, order_by_learner
 from ._bandits import Bandits
 from ._gossip_matrix import Weights, resolve
 from ._inner import Arrival, ArrivingLearners, InnerBandits, SimultaneousLearners
@@ -100,6 +101,10 @@ class MultiAgent(Team):
             benchmark, the best fixed arm. With 0, the federated bandit, consensus and centralised agents pool all
             learners.
         users: Filled in from the names of the learners if ``arrival="users"``, where names decide the results.
+        activity: Probability that a learner plays in a round, independently of all others: one number, or one for each
+            learner, as a list or by name. An inactive learner has no reward and no regret, but sends and receives.
+        joins: First round of a learner: one number, or one for each learner. Until then, the learner neither plays nor
+            sends nor receives.
     """
 
     examples = (
@@ -107,7 +112,7 @@ class MultiAgent(Team):
         {"of": "linear(n_arms=4, n_features=3, sd=0.5)", "n_learners": 6, "n_bandits": 2, "arrival": "random"},
         {"of": "drifting(n_arms=7, volatility=0.02)", "n_learners": 4, "active_links": "random_pair"},
     )
-    later_parameters = ("weights", "users", "draw", "max_exchanges")
+    later_parameters = ("weights", "users", "draw", "max_exchanges", "activity", "joins")
     layer = Layer("multi_agent", BATCHED_FEEDBACK | RESULTS)
     _learner_streams = LearnerStreams
     _arriving_learners = ArrivingLearners
@@ -133,7 +138,7 @@ class MultiAgent(Team):
         resolved.pop("users", None)
         if parameters.get("arrival") == "users" and "learner_names" in resolved:
             resolved["users"] = resolved["learner_names"]
-        return keep_record(store_per_bandit(resolved, get_record()))
+        return keep_record(store_per_bandit(order_by_learner(resolved), get_record()))
 
     def __init__(
         self,
@@ -163,6 +168,8 @@ class MultiAgent(Team):
         users: Sequence[str] | None = None,
         draw: Draw = 0,
         max_exchanges: int = 1,
+        activity: float | Sequence[float] = 1.0,
+        joins: int | Sequence[int] = 1,
     ) -> None:
         self._own_share = checks.within("own_share", own_share, "[0, 1]")
         self._has_common_objective = own_share == 0 and self._declares_objective
@@ -181,6 +188,9 @@ class MultiAgent(Team):
 
         n_learners = _count_learners(first, n_learners, len(self._specs), assignment, arrival)
         bandit = assign_learners(assignment, n_learners, len(self._specs))
+        self._activity = Activity(streams, n_learners, activity, joins)
+        if not self._activity.is_constant:
+            _check_activity(of, first, arrival)
         bandits = self._build_bandits(streams, get_streams, bandit, arrival, users)
         self._environments = bandits.environments if isinstance(bandits, InnerBandits) else ()
         super().__init__(
@@ -202,6 +212,7 @@ class MultiAgent(Team):
             attack=attack,
             draw=draw,
             max_exchanges=max_exchanges,
+            joins=self._activity.first_round.tolist(),
         )
 
         traits = Traits.of(first)
@@ -244,7 +255,17 @@ class MultiAgent(Team):
 
         by_learner = [by_bandit[m] if learner == m else build(m, learner) for learner, m in enumerate(bandit.tolist())]
         own_streams = [get_streams(m, learner) for learner, m in enumerate(bandit.tolist())]
-        return SimultaneousLearners(streams, by_learner, bandit, own_streams)
+        learners = SimultaneousLearners(streams, by_learner, bandit, own_streams)
+        if not self._activity.is_constant:
+            learners.array_states = [find_array_state(inner) for inner in by_learner]
+        return learners
+
+    def _describe_problem(self) -> Problem:
+        problem = super()._describe_problem()
+        if self._activity.is_constant:
+            return problem
+        shares = self._activity.compute_shares(self._planned_horizon)
+        return problem.replace(active_learners=self._activity.mark_active, arrival_share=shares)
 
     def _check_arrivals(self) -> None:
         inner = get_innermost_class(self._specs[0])
@@ -276,6 +297,7 @@ class MultiAgent(Team):
         )
 
     def begin(self, horizon: int) -> None:
+        self._planned_horizon = horizon
         if self._objective is not None:
             self._objective.begin(horizon)
         for environment in self._environments:
@@ -307,6 +329,7 @@ class MultiAgent(Team):
     def _refresh_problem(self) -> None:
         if isinstance(self._bandits, InnerBandits):
             self._bandits.read_problems()
+        if isinstance(self._bandits, InnerBandits) or not self._activity.is_constant:
             self.problem = self._describe_problem()
 
     def watch(self, agent: Agent) -> None:
@@ -330,6 +353,11 @@ class MultiAgent(Team):
             lines.append(
                 f"step of {self._specs[0].name} reads the round, but only the arriving learner's bandit takes a step, "
                 "so the other bandits miss a change in that round: make changes over time in observe(t)"
+            )
+        if not self._activity.is_constant and step_reads_round(self._specs[0]):
+            lines.append(
+                f"step of {self._specs[0].name} reads the round, but an inactive learner's environment takes no step, "
+                "and misses a change in that round: make changes over time in observe(t)"
             )
         if has_idle_bandits and not self.regret_is_gap:
             lines.append("each bandit has its benchmark for the whole run, not for the rounds in which it is played")
@@ -370,7 +398,7 @@ class MultiAgent(Team):
         return context
 
     def is_capturable(self) -> bool:
-        return self._objective is None and super().is_capturable()
+        return self._objective is None and self._activity.is_constant and super().is_capturable()
 
     def _pay_learners(self, t: int, action: IntArray) -> Feedback:
         feedback = super()._pay_learners(t, action)
@@ -400,7 +428,12 @@ class MultiAgent(Team):
     # --- bounds, which hold for regret in the learners' own means
 
     def bound(self) -> Bound | None:
-        return super().bound() if self._own_share == 1 else None
+        """Return the bound of full cooperation, if each bandit is played at least as often as by a single learner."""
+        holds = self._own_share == 1 and self._activity.keeps_pace(self.bandit, self.honest)
+        return super().bound() if holds else None
+
+    def more_bounds(self) -> tuple[Bound, ...]:
+        return super().more_bounds() if self._activity.is_constant else ()
 
     def upper_bound_of(self, agent: Agent) -> float | None:
         return super().upper_bound_of(agent) if self._own_share == 1 else None
@@ -471,6 +504,17 @@ def _count_learners(
     if n_learners is None:
         n_learners = len(assignment or ())
     return checks.at_least("n_learners", n_learners, 1)
+
+
+def _check_activity(of: Spec, first: Environment, arrival: Arrival) -> None:
+    """Refuse inactive learners where one learner arrives, or where the benchmark needs all rounds."""
+    if arrival != "all":
+        raise ValueError(f"activity and joins say who plays, and so does arrival='{arrival}': leave out one of the two")
+    if not Traits.of(first).regret_is_gap:
+        raise ValueError(
+            f"activity and joins need a regret for each play, but {of.label} has a benchmark for the whole run, such "
+            "as the best fixed arm: leave them out"
+        )
 
 
 def _check_means_are_known(of: Spec, first: Environment, own_share: float, malicious: Sequence[int]) -> None:

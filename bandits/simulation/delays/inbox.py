@@ -40,6 +40,13 @@ class RewardInbox:
 
     def collect(self, t: int, action: IntArray, reward: FloatArray, context: FloatArray | None = None) -> Plays:
         """Queue the plays of round t, and return the plays whose rewards are due: see `Inbox.collect`."""
+        if self._problem.active_learners is None:
+            return self._collect_all(t, action, reward, context)
+        plays = self._collect_all(t, self._problem.mask_idle(t, action), reward, context)
+        return Plays(*(np.compress(plays.arm >= 0, field, axis=-1) for field in plays))
+
+    def _collect_all(self, t: int, action: IntArray, reward: FloatArray, context: FloatArray | None) -> Plays:
+        """Collect a play of every learner, or of the arriving learner, even where the arm is -1."""
         arriving = self._problem.arriving_learner
         learner = self._learner if arriving is None else arriving(t)
         lane = self._lane

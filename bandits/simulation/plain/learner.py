@@ -101,6 +101,7 @@ class PlainLearners(Adapter):
     can_compile = True
     plays_population = True
     plays_arriving_learners = True
+    plays_inactive_learners = True
     takes_delayed_rewards = True
     reads_revealed = True
     follows_graph = True

@@ -19,7 +19,7 @@ from ...text.wording import shorten_text
 from ..checking.observation_checks import check_noise_matrix
 from ..lanes import cut, stack, to_numbers
 
-_BATCH_ONLY_FIELDS = ("network", "arriving_learner")  # fields of Problem
+_BATCH_ONLY_FIELDS = ("network", "arriving_learner", "active_learners")  # fields of Problem
 
 
 def read_problem(instance: Any, has_learners: bool) -> Problem:

@@ -85,7 +85,7 @@ def play(
     step = guard_step(environment, warns=warns)
     update = agent.update
     has_context = environment.problem.context is not None
-    all_learners_play = environment.problem.arriving_learner is None
+    all_learners_play = environment.problem.all_learners_play
 
     compiled_loop = None
     if compiled:

@@ -61,7 +61,10 @@ _WHY_NOT_PLAYED = {  # each reason, and the agents to recommend in its braces
         "needs all learners to play in every round, but one arrives at a time: use {}, or a single-learner agent",
         ("dis_linucb", "club", "centralised"),
     ),
-    Feature.SLEEPING_ARMS: ("does not support sleeping (absent) arms: use {}", ("ucb1", "linucb")),
+    Feature.INACTIVE_LEARNERS: (
+        "needs all learners to play in every round, but some are inactive: use {}, or a single-learner agent",
+        ("broadcast_ucb", "centralised"),
+    ),
     Feature.SLATES: ("chooses a single arm and cannot fill a slate: use {}", ("cucb", "ucb1")),
     Feature.FEASIBLE_SLATES: ("chooses a single arm, but only certain slates are allowed: use {}", ("cucb",)),
     Feature.POINTS: (
@@ -80,6 +83,7 @@ _DELAYABLE = (
     | DENSE_CONTEXTS
     | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS, Feature.POINTS, Feature.SLATES, Feature.FEASIBLE_SLATES}
     | {Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH, Feature.MULTI_AGENT, Feature.ARRIVING_LEARNERS}
+    | {Feature.INACTIVE_LEARNERS}
 )
 _WHY_NOT_DELAYED = {
     Feature.EPISODES: "in episodic RL, agents see the next state at once",
@@ -255,7 +259,7 @@ def build_adapted_agent(agent: Spec, problem: Problem, streams: Streams) -> Agen
     """
     abilities = _read_abilities(agent)
     if problem.n_learners is not None and not abilities.plays_population:
-        if problem.arriving_learner is not None:
+        if not problem.all_learners_play:
             return build_arriving_copies(agent, problem, streams, np.arange(problem.n_learners))
         return Copies(partial(_build_learner, agent), problem, streams, problem.n_learners)
 
@@ -309,7 +313,7 @@ def build_copies(learner: Spec | str, problem: Problem, streams: Streams, n: int
 
 
 def build_arriving_copies(learner: Spec | str, problem: Problem, streams: Streams, owner: IntArray) -> ArrivingCopies:
-    """Construct copies for learners that arrive one at a time; ``owner`` (N,) is the copy of each learner."""
+    """Construct copies for learners that play only in some rounds; ``owner`` (N,) is the copy of each learner."""
     return ArrivingCopies(partial(_build_learner, _check_learner(learner)), problem, streams, owner)
 
 
@@ -414,6 +418,8 @@ def _list_supported_features(abilities: Abilities) -> set[Feature]:
         features |= {Feature.SLEEPING_ARMS, Feature.SLATES}
     if abilities.plays_arriving_learners or not abilities.plays_population:
         features.add(Feature.ARRIVING_LEARNERS)
+    if abilities.plays_inactive_learners or not abilities.plays_population:
+        features.add(Feature.INACTIVE_LEARNERS)
     if abilities.plays_lists:
         features |= {Feature.SLATES, Feature.FEASIBLE_SLATES}
     if abilities.chooses_points:
@@ -431,6 +437,9 @@ def _why_not_played(problem: Problem, abilities: Abilities) -> str | None:
         for feature, (text, agents) in _WHY_NOT_PLAYED.items()
         if feature in problem.features and feature not in supported
     }
+    if problem.absent is not None and Feature.SLEEPING_ARMS not in supported:
+        alternatives = _recommend_for_sleeping_arms(problem, abilities)
+        reasons[Feature.SLEEPING_ARMS] = f"does not support sleeping (absent) arms: use {alternatives}"
     if reason := problem.why_unsupported(supported, reasons):
         return reason
     if problem.box is None and abilities.chooses_points:
@@ -438,6 +447,18 @@ def _why_not_played(problem: Problem, abilities: Abilities) -> str | None:
     if problem.n_learners is None and abilities.plays_population:
         return "needs a multi-agent environment, but this one has a single learner: run it on collaborative"
     return None
+
+
+def _recommend_for_sleeping_arms(problem: Problem, abilities: Abilities) -> str:
+    """Name agents for sleeping arms that keep the setting: learners that cooperate, or a feedback graph."""
+    if problem.n_learners is not None and abilities.plays_population:
+        cooperating = ["broadcast_ucb"] if problem.context is None else ["dis_linucb", "club"]
+        return f"{recommend(*cooperating, 'centralised')}, or a single-learner agent"
+    if not problem.has_side_observations:
+        return recommend("ucb1", "linucb")
+    if problem.context is not None:
+        return "each_observation around a contextual agent, such as linucb"
+    return recommend("ucb_n", "pooled_ucb", "pooled_thompson")
 
 
 def _check_multi_agent_delays(agent: Spec, spec: Spec, player: object) -> None:

@@ -96,7 +96,7 @@ class Record:
         self.latest = zeros(self._reward_shape)
         self._latest_action: IntArray | None = None
         self._allows_idle = environment.problem.allows_idle
-        has_gaps = traits.regret_is_gap and not traits.regret_unknown and environment.problem.arriving_learner is None
+        has_gaps = traits.regret_is_gap and not traits.regret_unknown and environment.problem.all_learners_play
         self._gaps = None
         if has_gaps:
             self._gaps = np.empty((checkpoints, *self._reward_shape))

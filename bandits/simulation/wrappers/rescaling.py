@@ -27,6 +27,7 @@ _RESCALABLE = (
     | DENSE_CONTEXTS
     | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS, Feature.SLATES, Feature.ROUND_INFO, Feature.EPISODES}
     | {Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH, Feature.MULTI_AGENT, Feature.ARRIVING_LEARNERS}
+    | {Feature.INACTIVE_LEARNERS}
 ) - {Feature.PRICES, Feature.OTHER_FEEDBACK}
 RESCALING = Layer(
     "rescaling rewards to [0, 1]",

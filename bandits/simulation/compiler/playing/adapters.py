@@ -272,7 +272,7 @@ class CompiledPopulation(PlainLearners):
         """Return whether a round needs Python only for the network."""
         if self._repeats_exchanges:
             return False
-        all_play = self._problem.arriving_learner is None and self._compiler not in _with_idle_learners
+        all_play = self._problem.all_learners_play and self._compiler not in _with_idle_learners
         return len(self._loops) == 2 and all_play and self._sends == bool(self._mails) and self._hooks.keys() <= {"log"}
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -304,10 +304,11 @@ class CompiledPopulation(PlainLearners):
             self._exchange_messages(t)
 
     def _select_players(self, t: int) -> IntArray:
-        if self._problem.arriving_learner is None:
+        if self._problem.all_learners_play:
             return self._table
-        lanes = np.arange(self._streams.used)
-        return self._table[lanes * self._n_learners + self._problem.arriving_learner(t)[lanes]]
+        is_due = self._problem.mask_idle(t, np.zeros_like(self._action)) >= 0
+        players: IntArray = self._table[is_due.T[: self._streams.used].ravel()]
+        return players
 
     def _exchange_messages(self, t: int) -> None:
         if self._repeats_exchanges or not self._mails:
