@@ -3,11 +3,12 @@
 A learner knows n[k] samples of arm k: its own, and those that have reached it. The learner plays the available arm with
 the largest
 
-    mean[k] + scale[k] * sqrt(c * log(t) / n[k])
+    mean[k] + scale[k] * sqrt(c * log(s) / n[k]),    s = min(t, 1 + sum of n)
 
-where t is the round of the environment. ``scale`` is that of `ucb1`: the standard deviation of Gaussian rewards, or the
-width of the interval of bounded rewards. Arms without a sample come first. Ties are broken at random, so that learners
-who know the same samples try different arms. A learner that always plays and gets no message plays UCB1.
+So s is the round t, unless the learner knows fewer samples, as after joining late. ``scale`` is that of `ucb1`: the
+standard deviation of Gaussian rewards, or the width of the interval of bounded rewards. A learner that gets no message
+thus has the index of an independent copy of `ucb1`. Arms without a sample come first. Ties are broken at random, so
+that learners who know the same samples try different arms.
 
 In the round in which a learner gets a reward, the learner sends the sample to each neighbour. Samples are neither
 passed on nor sent again. A sample costs ``ceil(log2 K)`` bits for the arm, and 1 bit for a reward of 0 or 1, else 64. A
@@ -56,7 +57,7 @@ class BroadcastUCB:
     leaves_out_arms = True
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 2.0) -> None:
-        self.c = checks.positive("c", c, "with c <= 0 UCB1 never explores")
+        self.c = float(checks.positive("c", c, "with c <= 0 UCB1 never explores"))
         self._network = require_field(problem.network, "network")
         self._inbox = require_field(problem.inbox, "inbox")
         reward_width(problem)  # refuses rewards of an unknown scale
@@ -80,8 +81,7 @@ class BroadcastUCB:
             absent = self._absent(t)
             self._is_absent[:] = absent if absent.ndim == 3 else absent[:, None]
         uniforms = self._ties.uniforms(t, len(self._action))
-        level = self.c * log(float(t))
-        choose_arms(self.pulls, self.reward_sum, self._scale, level, self._is_absent, uniforms, self._action)
+        choose_arms(self.pulls, self.reward_sum, self._scale, self.c, t, self._is_absent, uniforms, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -101,14 +101,19 @@ class BroadcastUCB:
 
 @kernel
 def choose_arms(
-    pulls: FloatArray, reward_sum: FloatArray, scale: FloatArray, level: float,
-    absent: BoolArray, uniforms: FloatArray, action: IntArray,
+    pulls: FloatArray, reward_sum: FloatArray, scale: FloatArray, c: float,
+    t: int, absent: BoolArray, uniforms: FloatArray, action: IntArray,
 ) -> None:  # fmt: skip  # the state, and then the round
     """Write each learner's arm. ``absent`` is (K, N, B), and ``uniforms`` (N, B) choose among equal indices."""
     n_learners, n_arms, size = pulls.shape
     best_arms = np.zeros(n_arms, dtype=np.int64)
     for i in range(n_learners):
         for b in range(size):
+            n_samples = 0.0
+            for k in range(n_arms):
+                n_samples += pulls[i, k, b]
+            level = c * log(min(float(t), 1.0 + n_samples))
+
             largest = -np.inf
             n_best = 0
             for k in range(n_arms):

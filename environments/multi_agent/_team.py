@@ -317,6 +317,15 @@ class Team(BaseEnvironment):
         prefix = "in the first replication, " if self._draws_networks or (unreached and not is_fixed) else ""
         return lines + [prefix + line for line in list_spreading_warnings(agent, self.network, unreached, self._names)]
 
+    def _do_neighbours_share_means(self, t: int) -> bool:
+        bandit_pairs = np.unique(self.bandit[self.network.pairs], axis=0)
+        first_learner = np.unique(self.bandit, return_index=True)[1]
+        pairs = first_learner[bandit_pairs[bandit_pairs[:, 0] != bandit_pairs[:, 1]]]
+        if not pairs.size:
+            return True
+        means = self._bandits.get_means(t)
+        return np.array_equal(means[pairs[:, 0]], means[pairs[:, 1]])
+
     def _find_unreached(self, agent: object) -> list[Unreached]:
         is_best = self._bandits.mark_best_arms(1)
         if is_best is None:

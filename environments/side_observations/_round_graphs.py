@@ -31,6 +31,8 @@ class RoundGraphs(RevealedOutcomes):
         if not self.problem.varying_loops:
             arms = np.arange(n_arms)
             adjacency[arms, arms] = True
+        if self._union.seen.size < n_arms**2:  # some edges never fire
+            adjacency &= self._union.adjacency()
 
         self._round = t
         self._adjacency = np.broadcast_to(adjacency, (n_arms, n_arms, self._lanes.size))

@@ -52,8 +52,10 @@ class Case:
 
     # The layers
     graph: str | None = feature("given", "named", "adjacency", "each round", "declared")
+    unequal_edges: bool = feature(True, default=False)  # a matrix of probabilities, of which one is 0
     structure: str | None = feature("bounds", "features")
     learners: str | None = feature("all", "one", "cyclic", "random")
+    activity: str | None = feature("rates", "joins")
     two_bandits: bool = feature(True, default=False)
     own_share: float | None = feature(0.25)
     delay: int | str | None = feature(2, "exponential:2")
@@ -65,7 +67,7 @@ class Case:
     agent: str = feature("arrays", "learner", default="plain")
     wrapper: str | None = feature("each_observation", "gossip", "centralised", "fixed_budget")
     plays_lists: bool = feature(True, default=False)
-    messages: str | None = feature("prompt", "late", "lossy", "server")
+    messages: str | None = feature("prompt", "late", "lossy", "server", "unequal links")
     exchanges: int | None = feature(3)  # the limit; a learner sends 0 to 3 times in a round
     drawn_network: bool = feature(True, default=False)
     idles: bool = feature(True, default=False)
@@ -105,6 +107,11 @@ class Case:
         return self.learners in ("cyclic", "random")
 
     @property
+    def plays_some_rounds(self):
+        """Whether a learner is due in only some rounds."""
+        return self.has_arrivals or self.activity is not None
+
+    @property
     def has_graph_layer(self):
         return self.graph not in (None, "declared")
 
@@ -136,9 +143,9 @@ def complete(case):
         case = replace(case, action=case.action or "slate")
 
     needs_network = case.messages or case.two_bandits or case.own_share or case.wrapper in ("gossip", "centralised")
-    if needs_network or (case.agent == "learner" and not case.is_team):
+    if needs_network or case.activity or (case.agent == "learner" and not case.is_team):
         case = replace(case, learners=case.learners or "all")
-    if case.wrapper == "each_observation":
+    if case.wrapper == "each_observation" or case.unequal_edges:
         case = replace(case, graph=case.graph or "given")
     if case.wrapper == "fixed_budget":
         case = replace(case, agent="arrays", reward_range="rescaled")
@@ -167,7 +174,9 @@ def can_express(case):
         case.agent != "learner" and (case.messages or case.idles),
         case.environment_log == "estimate" and (case.environment == "arrays" or case.action == "point"),
         case.drawn_network and case.messages == "server",
-        case.learners == "one" and case.two_bandits,
+        case.learners == "one" and (case.two_bandits or case.messages == "unequal links"),
+        case.unequal_edges and case.graph == "declared",
+        case.drawn_network and case.messages == "unequal links",  # which may leave no link
     )
     return not any(conflicts)
 

@@ -7,18 +7,19 @@ import math
 
 import numpy as np
 
-from .playing import count_learners
+from .playing import EDGE_PROBABILITIES, count_learners, get_activity
 from .spies import ADJACENCY, HORIZON, N_ARMS, REWARD_RANGE, SLATE_SIZE
 
 
 def has_own_clock(case):
     """Return whether the agent counts its own plays, and not the rounds of the environment."""
-    return case.agent != "learner" and (case.has_arrivals or case.wrapper == "centralised")
+    return case.agent != "learner" and (case.plays_some_rounds or case.wrapper == "centralised")
 
 
-def expect_constructor(case, n_served):
-    """Return the arguments of a plain agent that plays for this number of learners."""
-    horizon = HORIZON * n_served
+def expect_constructor(case, served):
+    """Return the arguments of a plain agent that plays for these learners."""
+    rates, joins = get_activity(case, "activity"), get_activity(case, "joins")
+    horizon = math.ceil(round(sum(rates[i] * (HORIZON - joins[i] + 1) for i in served), 6))
     if case.has_arrivals:
         horizon = math.ceil(horizon / count_learners(case))
     adjacency = get_adjacency(case) if case.wrapper != "each_observation" else None
@@ -33,8 +34,10 @@ def expect_constructor(case, n_served):
 
 def get_adjacency(case, play=None):
     if case.graph == "each round":
-        return play and play.round.graph
-    return {None: None, "empty": np.eye(N_ARMS, dtype=bool)}.get(case.graph, ADJACENCY)
+        adjacency = play and play.round.graph
+    else:
+        adjacency = {None: None, "empty": np.eye(N_ARMS, dtype=bool)}.get(case.graph, ADJACENCY)
+    return adjacency & (EDGE_PROBABILITIES > 0) if case.unequal_edges and adjacency is not None else adjacency
 
 
 def expect_round(case, play, t):

@@ -5,6 +5,7 @@
 3. The learners of a bandit share their world.
 4. The agent is asked once for each decision.
 5. Each value reaches the right agent unchanged, once, and in the right round. Other arguments keep their defaults.
+6. A learner neither plays nor sends nor receives before it joins.
 """
 
 import itertools
@@ -16,7 +17,7 @@ import numpy as np
 from bandits import Streams
 
 from .expectations import expect_choices, expect_constructor, expect_updates, has_own_clock, rescale
-from .playing import MESSAGE_DELAY, SEED, count_learners
+from .playing import LINK_PROBABILITIES, MESSAGE_DELAY, SEED, count_learners, get_activity
 from .signatures import list_offered
 from .spies import HORIZON, N_ARMS, Ledger, Play, compute_gaps, compute_means, count_messages
 
@@ -59,7 +60,7 @@ def list_broken_laws(case, rows):
         agents = {}
         for learners in group_by_agent(case):
             own_turns = [turn for turn in turns if turn.row.learner in learners]
-            spy, broken_here = find_agent(case, own_turns, len(learners), order)
+            spy, broken_here = find_agent(case, own_turns, learners, order)
             agents |= dict.fromkeys(learners, spy)
             broken |= broken_here
 
@@ -157,6 +158,8 @@ def check_log(case, turns):
     counts = defaultdict(lambda: np.zeros(N_ARMS))
     totals = np.zeros(N_ARMS)  # of the rewards, for an estimate, which needs a single learner
     for row, play, reward, regret in turns:
+        if row.t < get_activity(case, "joins")[row.learner]:
+            yield "a play before joining"
         if reward != play.reward:
             yield "log.reward"
         if row.t != play.round.t or (case.is_team and row.learner != play.learner):
@@ -207,7 +210,7 @@ def list_choices(spy):
     return [(given, action) for given, action in spy.calls["select"] if action != -1]
 
 
-def find_agent(case, turns, n_served, order):
+def find_agent(case, turns, served, order):
     """Return the spy that has made these plays, and the values that break a law for that spy."""
     if not turns:
         return None, set()
@@ -220,12 +223,12 @@ def find_agent(case, turns, n_served, order):
     for spy in Ledger.agents.values():
         choices = np.ravel([action for _, action in list_choices(spy)])
         if are_same(choices[: len(actions)] if may_play_on else choices, actions):
-            candidates.append((spy, set(check_agent(case, spy, turns, n_served, order))))
+            candidates.append((spy, set(check_agent(case, spy, turns, served, order))))
     return min(candidates, key=lambda pair: len(pair[1]), default=(None, {"one choice for each play"}))
 
 
-def check_agent(case, spy, turns, n_served, order):
-    yield from list_differences("agent", spy.constructor_arguments, expect_constructor(case, n_served))
+def check_agent(case, spy, turns, served, order):
+    yield from list_differences("agent", spy.constructor_arguments, expect_constructor(case, served))
 
     rounds = [number if has_own_clock(case) else turn.row.t for number, turn in enumerate(turns, start=1)]
     expected_choices = [
@@ -279,9 +282,14 @@ def list_due_messages(case, agents, learner):
     if case.drawn_network:
         neighbours = [i for i in neighbours if learner in agents[i].constructor_arguments["view"].neighbours]
 
+    if case.messages == "unequal links":
+        neighbours = np.flatnonzero(LINK_PROBABILITIES[learner]).tolist()
+
     due = []
-    for t, exchange in itertools.product(range(1, HORIZON + 1), range(case.exchanges or 1)):
+    joins = get_activity(case, "joins")
+    for t, exchange in itertools.product(range(joins[learner], HORIZON + 1), range(case.exchanges or 1)):
         sent = {i: spy.identity for i, spy in agents.items() if exchange < count_messages(case, spy.identity, t)}
+        sent = {i: identity for i, identity in sent.items() if t >= joins[i]}
         if case.messages != "server":
             due += [(sender, t, sent[sender]) for sender in neighbours if sender in sent]
         elif sent:
@@ -303,5 +311,5 @@ def check_messages(case, agents):
         due = Counter(message for message in list_due_messages(case, agents, learner) if message[1] + delay <= HORIZON)
         if received - due:
             yield "receive.message"
-        if case.messages != "lossy" and not case.answers and due - received:
+        if case.messages not in ("lossy", "unequal links") and not case.answers and due - received:
             yield "the number of messages"

@@ -21,6 +21,9 @@ from .spies import ADJACENCY, ARM_NAMES, HORIZON, N_ARMS, N_LEARNERS, Ledger
 
 SEED = 5
 MESSAGE_DELAY = 2
+ACTIVITY = {"rates": {"activity": [0.8, 1.0, 0.6]}, "joins": {"joins": [3, 1, 6]}}
+EDGE_PROBABILITIES = np.array([[1, 1, 0, 1], [1, 1, 1, 1], [1, 1, 1, 1], [1, 1, 1, 1]], dtype=float)
+LINK_PROBABILITIES = np.array([[0, 1, 0], [1, 0, 0.7], [0, 0.7, 0]])
 
 _serial_numbers = itertools.count()
 
@@ -63,11 +66,18 @@ def count_learners(case):
     return N_LEARNERS if case.has_learners and case.learners != "one" else 1
 
 
+def get_activity(case, name):
+    """Return each learner's value of ``activity`` or ``joins``."""
+    return ACTIVITY.get(case.activity, {}).get(name, [1] * N_LEARNERS)[: count_learners(case)]
+
+
 def list_layers(case):
     """Return the parameters of the layers around the environment by name, from the inside out."""
     layers = {}
     if case.has_graph_layer:
         layers["graph_feedback"] = {"graph": make_graph(case)}
+    if case.unequal_edges:
+        layers["graph_feedback"]["edge_probability"] = EDGE_PROBABILITIES
     if case.structure:
         layers["structured"] = {"features": np.eye(N_ARMS)} if case.structure == "features" else {"high": 9.0}
     if case.learners:
@@ -81,6 +91,10 @@ def list_layers(case):
             "loss": 0.3 if case.messages == "lossy" else 0.0,
             "max_exchanges": case.exchanges or 1,
         }
+    if case.activity:
+        layers["multi_agent"] |= {name: get_activity(case, name) for name in ("activity", "joins")}
+    if case.messages == "unequal links":
+        layers["multi_agent"]["active_links"] = LINK_PROBABILITIES
     if case.drawn_network:
         layers["multi_agent"] |= {"network": "erdos_renyi", "edge_probability": 0.7, "draw": "each"}
     return layers

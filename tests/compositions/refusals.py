@@ -44,6 +44,7 @@ LAYERS = {
     "centralised with learners that play in turn": plays_in_turn,
     "filling a slate arm by arm": lambda case: case.fills_slate,
     "playing as copies that arrive one at a time": lambda case: case.has_arrivals and case.agent != "learner",
+    "playing as copies that are not always active": lambda case: case.activity and case.agent != "learner",
 }
 # Refusals in other words
 REASONS = {
@@ -57,7 +58,8 @@ REASONS = {
     "plays its learners in turn, each with its reward at once and nothing else": lambda case: (
         plays_in_turn(case) and (case.is_delayed or case.graph or has_round_info(case))
     ),
-    "needs all learners to play in every round": lambda case: case.has_arrivals and case.wrapper == "gossip",
+    "needs all learners to play in every round": lambda case: case.plays_some_rounds and case.wrapper == "gossip",
+    "activity and joins say who plays": lambda case: case.activity and case.has_arrivals,
     "own_share averages the means of an arm, but each learner has another context": lambda case: (
         case.own_share and case.context
     ),

@@ -65,6 +65,7 @@ def add_learners(inner, **parameters):
 LAYERS = {
     "learners": add_learners,
     "arriving learners": partial(add_learners, arrival="random"),
+    "inactive learners": partial(add_learners, activity=0.7),
     "learners, delay": partial(add_learners, delay=DELAY),
     "graph": add_graph,
     "graph, delay": partial(add_graph, delay=DELAY),
@@ -77,6 +78,7 @@ OPTIONS = {
     "changing links": {"active_links": 0.5},
     "delayed rewards": {"delay": DELAY},
     "arriving learners": {"arrival": "random"},
+    "inactive learners": {"activity": 0.7, "joins": [1, 1, 5, 1]},
     "malicious learners": {"malicious": [0]},
 }
 

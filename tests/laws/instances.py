@@ -139,6 +139,40 @@ def add_learners(build, change):
     return environment("multi_agent", of=build(change), n_learners=4, network=network.tolist())
 
 
+def build_unequal_team(change):
+    """The learners have their own activity and first round, and the links their own probability."""
+    order = slice(None, None, -1 if change.learners else 1)
+    links = (0.2 + 0.1 * np.add.outer(range(4), range(4)))[order, order]
+    activity, joins = [0.9, 0.3, 0.6, 0.2][order], [1, 1, 40, 200][order]
+    return add_learners(build_clicks, change).with_parameters(activity=activity, joins=joins, active_links=links)
+
+
+def build_unequal_edges(change):
+    probabilities = np.where(DISTANCES == 0, 1.0, np.linspace(0.1, 0.9, 36).reshape(6, 6))
+    return add_cycle(build_clicks, change).with_parameters(edge_probability=change.order(probabilities, axis=(0, 1)))
+
+
+class Shelves:
+    """Clicks, of whose arms a random third sleeps in each round."""
+
+    def __init__(self, streams, *, backwards: bool):
+        self.streams = streams
+        self.change = Change(arms=backwards)
+        self.means = np.tile(self.change.order(MEANS)[:, None], streams.size)
+        self.problem = Problem(n_arms=6, reward_range=(0.0, 1.0), absent=self.mark_absent)
+
+    def mark_absent(self, t):
+        draws = self.change.order(self.streams.context.uniforms(t, 6), axis=0)
+        return draws < np.sort(draws, axis=0)[2]
+
+    def outcomes(self, t):
+        return self.means, 1.0 * (self.streams.reward.uniforms(t, 6) < self.means)
+
+
+def build_shelves(change):
+    return environment(Shelves, backwards=change.arms)
+
+
 def build_two_bandits(change):
     assignment = [1, 1, 0, 0, 0, 0] if change.learners else [0, 0, 0, 0, 1, 1]
     means = change.order([MEANS, np.roll(MEANS, 1)])
@@ -193,6 +227,12 @@ def build_federation(change, own_share=0.0):
     return environment("multi_agent", of="bernoulli", per_bandit={"means": means}, n_learners=4, own_share=own_share)
 
 
+def build_federated_ring(change):
+    """The same means, for two halves of a ring, so that most neighbours agree on a wrong arm."""
+    means = change.order([[0.9, 0.7, 0.1]] * 4 + [[0.1, 0.7, 0.9]] * 4)
+    return build_federation(change).with_parameters(per_bandit={"means": means}, n_learners=8, network="ring")
+
+
 def build_trap(change):
     """Action 0 pays more at once, but action 1 leads to the state that pays most."""
     transitions = change.order([[[1.0, 0.0], [0.0, 1.0]], [[0.0, 1.0], [0.0, 1.0]]], axis=1)
@@ -226,11 +266,14 @@ INSTANCES = {
     "two observers": Instance(partial(build_graph, TWO_OBSERVERS), GRAPHS, is_easy=False),
     "scores on a cycle": Instance(partial(add_cycle, build_scores), GRAPHS, UNITS),
     "rare clicks on a cycle": Instance(partial(add_cycle, build_rare_clicks), GRAPHS, is_easy=False),
+    "unequal edges": Instance(build_unequal_edges, GRAPHS),
+    "sleeping arms on a cycle": Instance(partial(add_cycle, build_shelves), GRAPHS),
     "structured Gaussian": Instance(partial(add_structure, build_gaussian), ("structured",), ARMS | UNITS),
     "structured rare clicks": Instance(partial(add_structure, build_rare_clicks), ("structured",), is_easy=False),
     "Gaussian team": Instance(partial(add_learners, build_gaussian), TEAMS, LEARNERS | UNITS),
     "team with scores": Instance(partial(add_learners, build_scores), TEAMS, UNITS),
     "team with rare clicks": Instance(partial(add_learners, build_rare_clicks), TEAMS, is_easy=False),
+    "unequal team": Instance(build_unequal_team, TEAMS, LEARNERS, horizon=300),
     "two bandits": Instance(build_two_bandits, TEAMS, LEARNERS),
     "contextual team": Instance(build_contextual_team, ("club", "sclub", "dis_linucb"), ARMS | UNITS),
     "channels": Instance(list_arms("channels", "means"), ("mc_top_m", "musical_chairs", "sic_mmab"), horizon=6000),
@@ -262,14 +305,17 @@ FEEDBACK = {
     "new features": Instance(lambda change: environment("linear", n_arms=6, n_features=3, sd=0.2), (), {}),
     "federation": Instance(build_federation, (), {}),
     "personalised federation": Instance(partial(build_federation, own_share=0.2), (), {}),
+    "federated ring": Instance(build_federated_ring, (), {}),
     "trap": Instance(build_trap, (), {}),
     "costs": Instance(list_arms("budget", "means", [0.9, 0.6, 0.5], budget=60.0, costs=[1.0, 0.1, 0.9]), (), {}),
     "collisions": INSTANCES["channels"]._replace(changes={}, horizon=3000),
     "random edges": Instance(
         lambda change: add_cycle(build_clicks, change).with_parameters(edge_probability=0.3), (), {}
     ),
+    "unequal edges, any agent": Instance(build_unequal_edges, (), {}),
     "short delay": Instance(lambda change: build_clicks(change).with_parameters(delay=10), (), {}),
     "arrivals": Instance(lambda change: add_learners(build_clicks, change).with_parameters(arrival="random"), (), {}),
+    "activity": Instance(build_unequal_team, (), {}, horizon=300),
     **{
         f"{name}, any agent": INSTANCES[name]._replace(changes={})
         for name in ("shared context", "path", "semi-bandit", "cascade", "positions", "assortment", "duels")

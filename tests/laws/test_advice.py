@@ -59,6 +59,7 @@ BREACHES = {
     rules.LASTING_ARMS: list_named(Change(), "new features"),
     rules.FREE_PLAYS: list_named(Change(), "costs"),
     rules.NO_COLLISIONS: list_named(Change(), "collisions"),
+    rules.EQUAL_PLAYS: list_named(Change(), "federated ring"),
     rules.UNIT_MEANS: list_named(OFFSET, "path"),
     rules.NO_OFFSET: list_treatments(OFFSET),
     rules.DECLARED_SCALE: [

@@ -98,6 +98,7 @@ def test_every_declared_layer_is_on_the_way_of_some_case(tmp_path, monkeypatch):
         {"wrapper": "each_observation", "structure": "bounds"},
         {"wrapper": "centralised"},
         {"wrapper": "gossip"},
+        {"activity": "rates"},
         {"wrapper": "fixed_budget"},
         {"learners": "cyclic", "two_bandits": True, "environment_log": "own columns"},
     ):

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import warnings
+from abc import abstractmethod
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, cached_property
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 import numpy as np
 
+from ....interfaces import supports
 from ....numerics.streams import Streams
 from ....protocol import Environment, Feedback, FloatArray, IntArray, Problem
 from ...cell import Cell
@@ -20,6 +22,14 @@ _ROUNDS = 64
 _REPLICATIONS = 4
 _USUAL_AGREEMENT = 0.9  # share of rounds; copies that break only their first ties at random may still fall into step
 _FIRST_REPLICATION = 10**6  # so that a user who traces replication 0 does not see it twice
+
+
+class SupportsNeighbourMeans(Protocol):
+    """A built-in multi-agent environment that can compare the means of its learners."""
+
+    @abstractmethod
+    def _do_neighbours_share_means(self, t: int) -> bool:
+        """Return whether all linked learners have the same means in round t. Call after ``observe``."""
 
 
 class Sample(NamedTuple):
@@ -53,11 +63,26 @@ class InstanceFacts:
         """The sample. Its seed is fixed, so that runs with different seeds have the same notes."""
         # An environment may need its agent; a true fault or warning shows again in the run.
         with suppress(Exception, SystemExit), warnings.catch_warnings(action="ignore"):
-            environment = self.cell.build_environment(Streams(0, _REPLICATIONS, _FIRST_REPLICATION))
-            sample = _play_arms_in_turn(environment, min(_ROUNDS, self.cell.horizon))
+            sample = _play_arms_in_turn(self._build_spare_environment(), min(_ROUNDS, self.cell.horizon))
             if sample.rewards.size and np.isfinite(sample.rewards.std()):
                 return sample
         return Sample(np.full(1, np.nan), np.full((1, 1), np.nan))
+
+    def _build_spare_environment(self) -> Environment:
+        """Return an environment in which all learners are active, so that the sample has every learner's rewards."""
+        cell = self.cell
+        if self.problem.active_learners is not None and cell.environment.name == "multi_agent":
+            cell = replace(cell, environment=cell.environment.with_parameters(activity=1.0, joins=1))
+        return cell.build_environment(Streams(0, _REPLICATIONS, _FIRST_REPLICATION))
+
+    @cached_property
+    def do_neighbours_share_means(self) -> bool:
+        """Whether all linked learners are known to have the same means, in the first round."""
+        with suppress(Exception, SystemExit), warnings.catch_warnings(action="ignore"):  # the means may be unknown
+            environment = self._build_spare_environment()
+            environment.observe(1)
+            return supports(environment, SupportsNeighbourMeans) and environment._do_neighbours_share_means(1)
+        return False
 
     @cached_property
     def mean(self) -> float:

@@ -98,6 +98,24 @@ def _find_mixed_objective(facts: InstanceFacts) -> str | None:
     return f"own_share={own_share:g} measures regret on other learners' means, too" if own_share < 1 else None
 
 
+def _find_partial_mixing(facts: InstanceFacts) -> str | None:
+    """Find a federated bandit whose learners hold unequal statistics, and so play an arm unequally often."""
+    design, network = facts.problem.design, facts.problem.network
+    if design is None or network is None or not design.has_common_objective:
+        return None
+    if network.complete and network.reliable and not network.delay:
+        return None
+    cause = "messages are late or missing" if network.complete else "the network is not complete"
+    return f"{cause}, so it weights learners by their plays, and can miss the best average arm"
+
+
+def _find_unequal_neighbours(facts: InstanceFacts) -> str | None:
+    design = facts.problem.design
+    if design is None or design.n_bandits == 1 or facts.do_neighbours_share_means:
+        return None
+    return f"the learners play {design.n_bandits} bandits"
+
+
 OBSERVED_POSITIONS = Assumption("feedback", "an outcome for each position of a slate", _find_unobserved_positions)
 NO_FEATURES = Assumption("feedback", "that arms differ only in their positions", _find_features)
 LASTING_ARMS = Assumption("feedback", "that an arm keeps its mean", _find_changing_arms)
@@ -106,6 +124,8 @@ FREE_PLAYS = Assumption("feedback", "that plays are free", _find_budgets)
 POOL_OF_ITEMS = Assumption("feedback", "a pool of items that are each played once", _find_repeatable_arms)
 NO_COLLISIONS = Assumption("feedback", "that a reward does not depend on other players", _find_collisions)
 OWN_OBJECTIVE = Assumption("feedback", "that each learner seeks its own best arm", _find_mixed_objective)
+EQUAL_PLAYS = Assumption("feedback", "that all learners play an arm equally often", _find_partial_mixing)
+EQUAL_MEANS = Assumption("feedback", "that neighbours have the same means", _find_unequal_neighbours)
 
 
 # --- the level of the rewards

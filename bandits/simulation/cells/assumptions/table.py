@@ -148,7 +148,7 @@ def _keeps_all_observations(agent: Spec, facts: InstanceFacts) -> bool:
 
 _KERNELS = "kernel_ucb kernel_ts"
 _LINUCB = "linucb linucb_disjoint"
-_POOLING = "centralised centralised_ucb consensus_thompson consensus_ucb dducb dis_linucb full_sharing"
+_POOLING = "centralised centralised_ucb consensus_thompson consensus_ucb dducb dis_linucb full_sharing gossip_ucb"
 _FOR_UNIT_INTERVAL = (
     "exp3 exp3_ix exp3_s tsallis_inf exp3_set exp3_g thompson_beta delayed_thompson discounted_thompson gittins ids "
     "glr_kl_ucb ucb_chernoff consensus_thompson"
@@ -171,6 +171,8 @@ TABLE = (
     Row(rules.FREE_PLAYS, ALL_LEARNERS, "thompson_lp", _is_from("knapsacks")),
     Row(rules.POOL_OF_ITEMS, "ask_neighbours gp_cdpp"),
     Row(rules.NO_COLLISIONS, ALL_LEARNERS, "mc_top_m", _plays_apart),
+    Row(rules.EQUAL_PLAYS, "consensus_thompson consensus_ucb dducb", "gossip_ucb"),
+    Row(rules.EQUAL_MEANS, "broadcast_ucb"),
     Row(rules.OWN_OBJECTIVE, ALL_LEARNERS, None, _pools_objective),
     # the level of the rewards
     Row(rules.UNIT_MEANS, "exp3_set exp3_g", "ucb_n"),
