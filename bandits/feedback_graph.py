@@ -164,10 +164,9 @@ class FeedbackGraph:
         ``edge_probability`` is one number, or a sparse matrix. Agents call `Problem.list_edge_probabilities` instead.
         """
         played = self.played
-        by_edge = edge_probability
         if isinstance(edge_probability, tuple):
-            by_edge = edge_probability.look_up(played, self.seen)
-        return np.where(played == self.seen, 1.0, by_edge)
+            return np.where(played == self.seen, 1.0, edge_probability.look_up(played, self.seen))
+        return np.where(played == self.seen, 1.0, edge_probability)
 
     def matrix(self) -> FloatArray:
         """Return a new noise matrix (K, K), whose row is the arm played, with infinity for no edge.

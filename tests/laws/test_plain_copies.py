@@ -93,7 +93,7 @@ PROTOCOLS = {
     "gosine": (agent("gosine", alpha=0.5), PlainGosine),
     "broadcast_ucb": (agent("broadcast_ucb", c=0.5), PlainBroadcast),
 }
-FAST = ("gosine", "hide_best")
+FAST = ("gosine", "praise_worst")
 
 
 def have_equal_regret(built_in, copy, fault):
@@ -119,4 +119,4 @@ def test_plain_copy_has_the_regret_of_the_built_in_agent(protocol, fault):
 
 @pytest.mark.filterwarnings("ignore")
 def test_law_finds_an_attack_that_spares_the_copy():
-    assert not have_equal_regret(PROTOCOLS["gosine"][0], agent(PlainGosine).pin("0.10.0"), "hide_best")
+    assert not have_equal_regret(PROTOCOLS["gosine"][0], agent(PlainGosine).pin("0.10.0"), "praise_worst")

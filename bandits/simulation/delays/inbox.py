@@ -43,7 +43,7 @@ class RewardInbox:
         if self._problem.active_learners is None:
             return self._collect_all(t, action, reward, context)
         plays = self._collect_all(t, self._problem.mask_idle(t, action), reward, context)
-        return Plays(*(np.compress(plays.arm >= 0, field, axis=-1) for field in plays))
+        return Plays._make(np.compress(plays.arm >= 0, field, axis=-1) for field in plays)
 
     def _collect_all(self, t: int, action: IntArray, reward: FloatArray, context: FloatArray | None) -> Plays:
         """Collect a play of every learner, or of the arriving learner, even where the arm is -1."""

@@ -6,7 +6,10 @@ import warnings
 
 import pytest
 
-from bandits import Experiment, agent, environment, register_agent, simulate
+from bandits import Experiment, agent, environment, load, register_agent, simulate
+from bandits.io.store.run_record import RunRecord
+from bandits.runs import resume, start
+from bandits.scheduler.settings import Settings
 
 LIAR, WORST = 2, 3
 HONEST = environment("collaborative", means=[[0.6, 0.9, 0.4, 0.1]], n_learners=3)
@@ -135,6 +138,20 @@ def test_key_changes_only_where_marked_arms_are_attacked(team, learner, changes)
     (now,), (pinned,) = (declare([team], agent(learner).pin(release)).cells() for release in (None, "0.10.0"))
 
     assert (now.key != pinned.key) == changes
+
+
+def test_stored_run_of_an_earlier_release_goes_on_with_its_numbers(tmp_path, monkeypatch):
+    in_this_process = Settings(debug=True)
+    with monkeypatch.context() as former:
+        former.setattr("bandits.behaviour.__version__", "0.10.0")
+        start(declare([HONEST, ATTACKED], Follower), tmp_path / "run", in_this_process)
+    monkeypatch.setattr(RunRecord, "first_release", "0.10.0")
+
+    resume(tmp_path / "run", in_this_process, replications=4)
+
+    rows = load(tmp_path / "run").to_pandas(at=6)
+    assert len(rows) == 2 * 4
+    assert set(rows["arm"]) == {1}
 
 
 def test_unmarked_number_of_a_liar_is_warned_of():
