@@ -252,6 +252,7 @@ def record_deliveries(network, deliveries) -> None:
     """Let the network append each (sender, receiver) to ``deliveries[round, lane]``."""
     get_arms = network.arrivals
     get_arrays = network.received
+    route = network.route
 
     def record_arms(t):
         arrived = get_arms(t)
@@ -267,6 +268,13 @@ def record_deliveries(network, deliveries) -> None:
                 deliveries[t, lane].append((sender, receiver))
         return arrived
 
+    def record_routed(t, sizes):
+        arrives = route(t, sizes)
+        for link, lane in np.argwhere(arrives):
+            deliveries[t + network.delay, lane].append(tuple(network.pairs[link, ::-1]))
+        return arrives
+
+    network.route = record_routed
     network.arrivals = record_arms
     network.received = record_arrays
 
