@@ -22,6 +22,7 @@ from .problem_features import BASIC, Feature, Layer
 
 if TYPE_CHECKING:
     from .network import Design, Inbox, Network
+    from .network.edges import Edges
     from .structure import Structure
 
 
@@ -177,6 +178,24 @@ class _NoiseMatrix:
         return matrix_or_graph
 
 
+class _EdgeProbability:
+    """Descriptor of the field ``edge_probability``, which gives one number, and refuses to stand for a matrix."""
+
+    def __set__(self, rewards: Rewards, number_or_matrix: float | Edges) -> None:
+        vars(rewards)["edge_probability"] = number_or_matrix
+
+    def __get__(self, rewards: Rewards | None, owner: type) -> float:
+        if rewards is None:
+            return 1.0
+        if rewards._has_unequal_edges:
+            raise UnsupportedProblem(
+                "reads problem.edge_probability as one number, but each edge has its own probability: use "
+                "problem.list_edge_probabilities(), which has an entry for each edge of problem.feedback_graph"
+            )
+        probability: float = vars(rewards)["edge_probability"]
+        return probability
+
+
 @dataclass(frozen=True, kw_only=True)
 class Rewards:
     """The feedback model of a problem: rewards, side observations and resource costs.
@@ -199,7 +218,9 @@ class Rewards:
             access. `feedback_graph` is the sparse form of either. Reading the matrix raises `UnsupportedProblem` where
             it would mislead: with an ``edge_probability`` below 1, or with ``graph_at``.
         edge_probability: Probability that an edge between different arms fires, independently of all others. Self-loops
-            always fire. An agent finds out which edges fired after it has played, from `Feedback.revealed`.
+            always fire. An agent finds out which edges fired after it has played, from `Feedback.revealed`. If edges
+            differ in their probability, reading this field raises `UnsupportedProblem`: `list_edge_probabilities`
+            works in both cases.
         graph_at: A time-varying graph: ``graph_at(t)`` is the `FeedbackGraph` of round t, which the agent may know
             before it plays; a stack if replications differ. `feedback_graph` then has every edge that a round may have.
             None if the graph is fixed.
@@ -223,9 +244,10 @@ class Rewards:
     family_parameter: float | None = None
     if TYPE_CHECKING:
         observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
-    else:  # as signatures show it; the descriptor is set below the class
+        edge_probability: _EdgeProbability = field(default=_EdgeProbability())
+    else:  # as signatures show them; the descriptors are set below the class
         observation_sd: FloatArray | FeedbackGraph | None = field(default=None, repr=False, compare=False)
-    edge_probability: float = 1.0
+        edge_probability: float = field(default=1.0, repr=False, compare=False)
     graph_at: Callable[[int], FeedbackGraph] | None = None
     adjacency_at: Callable[[int], BoolArray] | None = None
     varying_loops: tuple[int, ...] = ()
@@ -254,19 +276,36 @@ class Rewards:
         return self.feedback_graph.matrix()
 
     @property
+    def _has_unequal_edges(self) -> bool:
+        return isinstance(vars(self)["edge_probability"], tuple)
+
+    def list_edge_probabilities(self, graph: FeedbackGraph | None = None) -> FloatArray:
+        """Return the probability that each edge of a graph fires, (E,); by default, each edge of `feedback_graph`."""
+        graph = graph or self.feedback_graph
+        return np.empty(0) if graph is None else graph.probabilities(vars(self)["edge_probability"])
+
+    @property
+    def why_edges_fail(self) -> str | None:
+        """The reason why an edge of a round's graph may not fire; None if all edges always fire."""
+        if self._has_unequal_edges:
+            return "each edge of the feedback graph fires with its own probability"
+        if self.edge_probability < 1.0:
+            return f"the edges of the feedback graph fire with probability {self.edge_probability:g}"
+        return None
+
+    @property
     def why_graph_is_uncertain(self) -> str | None:
         """The reason why a play may not reveal all its neighbours in `feedback_graph`; None if it always does."""
         if self.graph_at is not None:
             return "the feedback graph changes from round to round"
-        if self.edge_probability < 1.0:
-            return f"the edges of the feedback graph fire with probability {self.edge_probability:g}"
-        return None
+        return self.why_edges_fail
 
     def replace(self, **changes: Any) -> Self:
         """Return a copy with other values in some fields. Unlike ``dataclasses.replace``, it makes no noise matrix."""
         if all(name in vars(self) and vars(self)[name] is value for name, value in changes.items()):
             return self  # immutable, so a copy in every batch would be wasted
-        changes.setdefault("observation_sd", vars(self)["observation_sd"])
+        for name in ("observation_sd", "edge_probability"):
+            changes.setdefault(name, vars(self)[name])
         return replace(self, **changes)
 
     def follow_adjacency(self, adjacency_at: Callable[[int], BoolArray]) -> Self:
@@ -291,6 +330,7 @@ def _select_round_graph(union: FeedbackGraph, adjacency_at: Callable[[int], Bool
 
 if not TYPE_CHECKING:
     Rewards.observation_sd = _NoiseMatrix()
+    Rewards.edge_probability = _EdgeProbability()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -309,9 +349,12 @@ class Population:
             ``absent`` and side observations have such an axis, too, where they differ between learners.
         arriving_learner: ``arriving_learner(t)`` is the one learner that plays in round t, int64 (B,). Contexts are
             this learner's. The actions of the others are ignored, and their rewards are 0. None if all learners play.
-        arrival_share: The share of the rounds in which each learner is expected to arrive, (N,); None if unknown.
-        max_plays: Set for the copy of an agent that plays as an arriving learner. Its ``horizon`` is the expected
-            number of its rounds, and it may have to play up to ``max_plays`` rounds.
+        active_learners: ``active_learners(t)`` marks the learners that play in round t, bool (N, B). The actions of the
+            others are ignored, and their rewards are 0. None if all learners play, or one arrives.
+        arrival_share: The share of the rounds in which each learner is expected to play, (N,); None if all learners
+            play in every round, or if the shares are unknown.
+        max_plays: Set for the copy of an agent that plays only in some rounds. Its ``horizon`` is the expected number
+            of its rounds, and it may have to play up to ``max_plays`` rounds.
         allows_idle: Whether a learner may sit out a round, with the arm -1.
         inbox: Lists the rewards that reach the learners in a round. The engine sets this field.
     """
@@ -323,13 +366,21 @@ class Population:
     play_in_turn: Callable[[int, IntArray, IntArray], FloatArray] | None = None
     context_per_learner: bool = False
     arriving_learner: Callable[[int], IntArray] | None = None
+    active_learners: Callable[[int], BoolArray] | None = None
     arrival_share: FloatArray | None = None
     max_plays: int | None = None
     allows_idle: bool = False
     inbox: Inbox | None = None
 
+    @property
+    def all_learners_play(self) -> bool:
+        """Whether every learner is due in every round."""
+        return self.arriving_learner is None and self.active_learners is None
+
     def mask_idle(self, t: int, action: IntArray) -> IntArray:
         """Return the action of round t with -1 for the learners that do not play in that round."""
+        if self.active_learners is not None:
+            return np.where(self.active_learners(t), action, -1)
         if self.arriving_learner is None:
             return action
         return np.where(np.arange(len(action))[:, None] == self.arriving_learner(t), action, -1)
@@ -364,7 +415,7 @@ class Problem(Truth, Population, Rewards, Arms):
       ``graph_at``, ``adjacency_at``, ``varying_loops``, ``noise_is_nominal``, ``budgets``, ``n_items``,
       ``extra_names``.
     - `Population`: ``n_learners``, ``network``, ``design``, ``bandit``, ``play_in_turn``, ``context_per_learner``,
-      ``arriving_learner``, ``allows_idle``, ``inbox``.
+      ``arriving_learner``, ``active_learners``, ``allows_idle``, ``inbox``.
     - `Truth`: ``best_action``, ``informed_action``, ``best_single_arm``.
 
     Attributes:
@@ -397,13 +448,14 @@ class Problem(Truth, Population, Rewards, Arms):
     info: Mapping[str, Any] | None = field(default=None, compare=False, repr=False)
     layers: tuple[Layer, ...] = field(default=(), compare=False, repr=False)
 
-    if TYPE_CHECKING:  # in a frozen subclass, mypy would read the field with the type that it is set with
+    if TYPE_CHECKING:  # in a frozen subclass, mypy would read the fields with the types that they are set with
         observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
+        edge_probability: _EdgeProbability = field(default=_EdgeProbability())
 
     @cached_property
     def features(self) -> frozenset[Feature]:
         """The features of the problem, such as slates or sleeping arms: see `bandits.problem_features`."""
-        values = vars(self)  # bypasses the descriptor, which would make a sparse graph dense
+        values = vars(self)  # bypasses the descriptors, which would make a sparse graph dense
         features = {
             feature
             for feature, name, default in _list_feature_fields()

@@ -25,6 +25,7 @@ from bandits.simulation.wrappers.copies import Copies
 from bandits.text.docstrings import inherit_descriptions
 
 from .._base import BaseEnvironment
+from .._probabilities import is_matrix, read_probabilities
 from ..side_observations._feedback_graph import Draw
 from ._bandits import Bandits
 from ._gossip_matrix import Weights, gossip_matrix
@@ -56,8 +57,9 @@ class Team(BaseEnvironment):
             "each", replication r has graph r, and replications play one at a time.
         max_exchanges: Above 1, plain learners repeat ``send`` and ``receive`` after each round until no learner or
             server sends. A message after this many exchanges is an error.
-        active_links: A time-varying network: the links that exist in a round. "all"; "random_pair", for one link; the
-            probability of each link; or lists of pairs that take turns, such as [[[0, 1]], [[1, 2], [0, 3]]].
+        active_links: A time-varying network: the links that exist in a round. "all"; "random_pair", for one link; one
+            probability for all links; a symmetric N x N matrix, dense or sparse, with the probability of each link; or
+            lists of pairs that take turns, such as [[[0, 1]], [[1, 2], [0, 3]]].
         peers: Largest group of learners of one bandit that may know each other. None means no limit.
         message_delay: Rounds until a message arrives.
         loss: Message loss: probability that a message is lost.
@@ -103,6 +105,7 @@ class Team(BaseEnvironment):
         attack: Attack,
         draw: Draw = 0,
         max_exchanges: int = 1,
+        joins: Sequence[int] = (),
     ) -> None:
         n_learners = bandits.bandit.size
         checks.at_least("message_delay", message_delay, 0)
@@ -140,8 +143,9 @@ class Team(BaseEnvironment):
             adversary=self._adversary,
             cuts_in_transit=self._loses_messages_in_transit(),
             relayed=network == "server",
-            active_links=active_links,
+            active_links=_read_active_links(active_links, n_learners),
             max_exchanges=max_exchanges,
+            joins=joins,
         )
         self._connect_learners(streams.first if draw == "each" else draw)
         self.note = None
@@ -211,6 +215,8 @@ class Team(BaseEnvironment):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round of all learners: action, reward and regret are (N, B)."""
+        if self.problem.active_learners is not None:
+            action = self.problem.mask_idle(t, action)
         if self._any_has_played:
             if (action != self._played)[self._has_played].any():
                 raise ValueError(
@@ -250,6 +256,8 @@ class Team(BaseEnvironment):
             raise ValueError(
                 f"one of the learners {learners.tolist()} has already played in this round: each plays once"
             )
+        if self.problem.active_learners is not None:
+            arm = np.where(self.problem.active_learners(t)[learners], arm, -1)
         self._has_played[learners] = self._any_has_played = True
         self._played[learners] = arm
         return self._bandits.play_early(t, learners, arm)
@@ -273,7 +281,7 @@ class Team(BaseEnvironment):
             self._watched = agent
         are_copies = any(isinstance(player, Copies) for player in list_players(agent))
         self._learners_stop_apart = are_copies and supports(agent, SupportsRecommendation)
-        self._may_idle = not is_package_code(type(agent))
+        self._may_idle = not is_package_code(type(agent)) or self.problem.active_learners is not None
         # A baseline that bypasses the network is not affected by faults or attacks.
         self._falsifies_rewards = not Abilities.of(agent).shares_outside_network
 
@@ -308,6 +316,15 @@ class Team(BaseEnvironment):
         is_fixed = isinstance(self._bandits, StationaryBandits) and not self._bandits.is_drawn
         prefix = "in the first replication, " if self._draws_networks or (unreached and not is_fixed) else ""
         return lines + [prefix + line for line in list_spreading_warnings(agent, self.network, unreached, self._names)]
+
+    def _do_neighbours_share_means(self, t: int) -> bool:
+        bandit_pairs = np.unique(self.bandit[self.network.pairs], axis=0)
+        first_learner = np.unique(self.bandit, return_index=True)[1]
+        pairs = first_learner[bandit_pairs[bandit_pairs[:, 0] != bandit_pairs[:, 1]]]
+        if not pairs.size:
+            return True
+        means = self._bandits.get_means(t)
+        return np.array_equal(means[pairs[:, 0]], means[pairs[:, 1]])
 
     def _find_unreached(self, agent: object) -> list[Unreached]:
         is_best = self._bandits.mark_best_arms(1)
@@ -410,12 +427,18 @@ def _mark_honest(malicious: Sequence[int], attack: Attack, n_learners: int) -> B
     return honest
 
 
+def _read_active_links(active_links: Any, n_learners: int) -> ActiveLinks | Edges:
+    """Return the rule of the active links, with a matrix of probabilities in sparse form."""
+    rule: ActiveLinks | Edges = active_links
+    return read_probabilities("active_links", active_links, n_learners, "learner") if is_matrix(active_links) else rule
+
+
 def _check_draw(draw: Draw, network: object, active_links: ActiveLinks) -> None:
     if draw != "each":
         checks.at_least("draw", draw, 0)
     if draw and network != "erdos_renyi":
         raise ValueError(f"draw={draw!r} selects a random network: use network='erdos_renyi', or leave out draw")
-    if draw == "each" and isinstance(active_links, list | tuple):
+    if draw == "each" and isinstance(active_links, list | tuple) and not is_matrix(active_links):
         raise ValueError(
             "active_links lists pairs that a drawn network may lack: give a probability, or leave out draw"
         )
