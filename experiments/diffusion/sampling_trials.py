@@ -102,8 +102,8 @@ class Sampling(MethodTrial):
         self.samples = checks.whole("samples", samples, MIN_IMAGES, 100_000)
         self.fine = checks.whole("fine", fine, 5, 100_000)
 
-        names = filter(None, [metric] if isinstance(metric, str) else metric)
-        self.metrics: list[SampleMetric] = [require_entry("metric", name).target for name in names]
+        names: Any = metric if metric and isinstance(metric, list | tuple) else [metric]
+        self.metrics: list[SampleMetric] = [require_entry("metric", name).target for name in names if name != ""]
         if clashes := {*_METRICS, *self.counts}.intersection(metric.name for metric in self.metrics):
             raise BadParameter(f"'{min(clashes)}' is a metric of the study: give your metric another name")
 

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 __all__ = ["EXPERIMENT", "FineTune"]
 
 _MAX_RATE = 1e6
+_MAX_EPOCHS = 1e6
+_MAX_COLUMNS = 10_000
 _checked: set[tuple[Any, ...]] = set()  # methods that have made a step on a task, in this process
 
 
@@ -120,7 +122,11 @@ class FineTune(MethodTrial):
         split: str = "test",
     ) -> None:
         given = locals() | {"crops_images": self._crops_images}
-        given |= {name: str(value) for name, value in given.items() if name.endswith("_column")}  # without a header
+        for name in ("text_column", "label_column", "pair_column"):
+            if checks.is_whole(given[name]):  # a table without a header numbers its columns
+                given[name] = str(checks.whole(name, given[name], 1, _MAX_COLUMNS))
+        for location in given["text"] if text and isinstance(text, list | tuple) else [given["text"]]:
+            checks.text("text", location)
         self._source = Source(**{field.name: given[field.name] for field in fields(Source)})
         for field in fields(Source):
             if field.type == "str":
@@ -130,8 +136,8 @@ class FineTune(MethodTrial):
         checks.whole("tries", tries, 1, 30)
         checks.positive("lr", lr, most=_MAX_RATE, optional=True)
         checks.positive("head_lr", head_lr, most=_MAX_RATE)
-        checks.positive("epochs", epochs, optional=True)
-        checks.at_least("weight_decay", weight_decay, 0)
+        checks.positive("epochs", epochs, most=_MAX_EPOCHS, optional=True)
+        checks.at_least("weight_decay", weight_decay, 0, most=_MAX_RATE)
         if objective:
             checks.choice("objective", objective, ("classification", "regression", "completion"))
         if text and images:
@@ -147,7 +153,9 @@ class FineTune(MethodTrial):
         self.epochs = epochs
         self.batch_size = batch_size
         self.refit = checks.yes_or_no("refit", refit)
-        self.metric = checks.text("metric", metric)
+        self.metric = checks.text("metric", metric) and checks.choice(
+            "metric", metric, (*self.larger_is_better, "loss")
+        )
         self.held_out = held_out
         self.split = checks.choice("split", split, ("test", "validation"))
 
@@ -178,7 +186,8 @@ class FineTune(MethodTrial):
         resolved = dict(given)
         for name in ("text", "images"):
             location = given.get(name)
-            if location and isinstance(location, str | list | tuple) and not given.get(f"{name}_digest"):
+            paths = location if name == "text" and isinstance(location, list | tuple) else [location]
+            if location and all(isinstance(path, str) for path in paths) and not given.get(f"{name}_digest"):
                 resolved[f"{name}_digest"] = hash_files(name, location)
                 if isinstance(location, str):
                     resolved[name] = str(Path(location).absolute())

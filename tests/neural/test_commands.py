@@ -247,6 +247,7 @@ def test_schema_page_names_every_column_of_a_neural_run(run):
         "batches",
         "weights",
         "inputs",
+        "compared_inputs",
         "notes",
         "cell",
         "replications",

@@ -184,9 +184,10 @@ def require_entry(kind: MethodKind, name: str) -> Entry:
 def describe_unknown(parameter: str, kind: MethodKind, name: object, known: Iterable[str]) -> BadParameter:
     """Return the error for a parameter whose value is not among the known names."""
     names = list(known)
+    expected = f"one of {', '.join(names)}" if names else "a registered name"
     return BadParameter(
-        f"{parameter} must be one of {', '.join(names)}, got {name!r:.60}.{did_you_mean(str(name), names)} A function "
-        f"of yours needs @register_{kind} and --plugin"
+        f"{parameter} must be {expected}, got {name!r:.60}.{did_you_mean(str(name), names)} A function of yours needs "
+        f"@register_{kind} and --plugin"
     )
 
 

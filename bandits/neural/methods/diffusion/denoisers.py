@@ -75,7 +75,7 @@ def register_denoiser(
         name = name_function("denoiser", function)
         if not accepts_arguments(function, 2) and not accepts_arguments(function, 3):
             raise BadParameter(f"{name} must take (x, sigma), or (x, sigma, prompt)")
-        levels = {"sigma_min": sigma_min, "sigma_max": sigma_max}
+        levels: dict[str, Any] = {"sigma_min": sigma_min, "sigma_max": sigma_max}
         register_method("denoiser", OwnDenoiser(name=name, function=function, shape=sizes, decode=decode, **levels))
         return function
 
