@@ -9,6 +9,7 @@ from ..errors import BadParameter, did_you_mean
 from ..neural.added_methods import declare_method, identify_task, list_playable_methods
 from ..neural.experiment import NeuralExperiment, trial
 from ..registry import MethodKind, describe, entries, find
+from ..shell import shell_quote
 from ..simulation.declaring.values import read_call
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, to_json_data, to_plain_data
@@ -93,7 +94,7 @@ def _declare_addition(
             f"--agents: no method or trial is registered as '{name}'.{hint} Load yours with --plugin FILE"
         )
     if kinds[name] == "denoiser":
-        raise BadParameter(f"--agents: '{name}' is not a method: use --model {name}")
+        raise BadParameter(f"--agents: '{name}' is not a method: use --model {shell_quote(name)}")
     if kinds[name] in ("operator", "reward", "metric"):
         raise BadParameter(f"--agents: '{name}' is not a method: use --set \"*.{kinds[name]}={name}\"")
     trial_names = ", ".join(dict.fromkeys(spec.name for spec in selected))

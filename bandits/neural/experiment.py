@@ -31,10 +31,9 @@ from ..simulation.declaring.sweeps import check_targets, expand_specs, parse_swe
 from ..simulation.specs import Spec, are_equal_declarations, check_known_fields, compute_key
 from . import NOISE_VERSION
 from .errors import UnsuitableMethod
-from .methods.registration import MethodTrial
 from .trials.cells import Training, TrainingCell, TrialCell, read_trial_properties
 from .trials.interfaces import SupportsCheck, SupportsRun
-from .trials.tuning_settings import OPTIONS, set_paths, takes_path
+from .trials.tuning_settings import OPTIONS, find_method_trial, set_paths, takes_path
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -383,7 +382,7 @@ class NeuralExperiment:
         if supports(instance, SupportsCheck):
             instance.check()
         read_trial_properties(spec)
-        description = instance.describe_inputs() if isinstance(instance, MethodTrial) else ()
+        description = instance.describe_inputs() if find_method_trial(spec) else ()
         return TrialCell(spec, self.seed, self.replications, self.keep, description=description)
 
     def cells(self) -> list[TrialCell]:

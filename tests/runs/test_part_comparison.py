@@ -120,10 +120,10 @@ WORKERS = os.getenv("WORKERS")
 
 def read_gap():
     os.environ["SLURM_ARRAY_TASK_ID"], os.environ["API_TOKEN"], os.environ.setdefault("LOGGING", "off"), {**os.environ}
-    import helper
-    return helper.GAP + runpy.run_path(str(ROOT / "more.py"))["GAP"]
+    import gap_of_part
+    return gap_of_part.GAP + runpy.run_path(str(ROOT / "more.py"))["GAP"]
 """
-    files = {"helper.py": "GAP = 0.2\n", "more.py": "GAP = 0.1\n"}
+    files = {"gap_of_part.py": "GAP = 0.2\n", "more.py": "GAP = 0.1\n"}
     first = {"SLURM_ARRAY_TASK_ID": "1", "WORKERS": "4", "INVOCATION_ID": "a", "LOGGING": "off"}
     second = {"SLURM_ARRAY_TASK_ID": "2", "WORKERS": "4", "INVOCATION_ID": "b", "XDG_STATE_HOME": str(tmp_path)}
 

@@ -12,6 +12,8 @@ from bandits.errors import BadParameter
 
 from ..registration import RegisteredMethod, accepts_arguments, name_function, register_method
 
+__all__ = ["register_denoiser", "register_metric"]
+
 F = TypeVar("F", bound=Callable[..., Any])
 
 _MAX_SIGMA_MIN = 0.05  # within these two limits, the noise levels have a schedule of linear betas

@@ -23,6 +23,8 @@ from ..registration import (
     register_method,
 )
 
+__all__ = ["register_sampler"]
+
 F = TypeVar("F", bound=Callable[..., Any])
 
 SPACINGS = ("trailing", "linspace", "karras")  # all begin at the highest noise level

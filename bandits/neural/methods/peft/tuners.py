@@ -17,6 +17,8 @@ from ..registration import LibraryMethod, RegisteredMethod, register_method
 if TYPE_CHECKING:
     from torch import Tensor
 
+__all__ = ["Tuner", "linear_layers", "register_tuner"]
+
 T = TypeVar("T", bound="type[Tuner]")
 
 _VIRTUAL_TOKENS = 8  # of prompt tuning and its relatives, for which peft has no default
