@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ..registry import Entry, describe
+from ..registry import Entry, Kind, describe, list_loaded_entries, listed_entries
 from ..text.paper_names import PAPER_NAMES, PaperName, find_paper_names
 from ..text.search import search
 from ..text.tables import print_table
@@ -84,22 +84,24 @@ def search_entries(entries: Iterable[Entry], query: str) -> list[Entry]:
     return [entry for entry in entries if entry.name in names]
 
 
-def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
+def print_overview(kinds: Mapping[str, Kind]) -> None:
     """Print one screen: the settings with their agents and environments, the plug-ins, and how to see more."""
-    environments = [entry for entry in groups["environments"] if entry.built_in]
+    all_agents = [entry for entry in listed_entries("agent") if entry.built_in]
+    environments = [entry for entry in listed_entries("environment") if entry.built_in]
     rows = []
-    for setting, agents in group_by_setting(entry for entry in groups["agents"] if entry.built_in).items():
+    for setting, agents in group_by_setting(all_agents).items():
         environment_names = [e.name for e in environments if e.folder == agents[0].folder or get_setting(e) == setting]
         rows.append([setting, str(len(agents)), _abridge(environment_names)])
     print_table("", ["setting", "agents", "environments"], rows, right=(1,))
 
-    recommended = {entry.name for entry in groups["agents"] if is_recommended(entry)}
+    recommended = {entry.name for entry in all_agents if is_recommended(entry)}
     say(f"Recommended agents: {', '.join(name for name in RECOMMENDED_AGENTS if name in recommended)}")
-    for group, entries in groups.items():
-        if names := [entry.name for entry in entries if not entry.built_in]:
+    plugins = [entry for entry in list_loaded_entries() if not entry.built_in and not entry.renamed_to]
+    for group, kind in kinds.items():
+        if names := sorted(entry.name for entry in plugins if entry.kind == kind):
             say(f"Your {group}: {_abridge(names)}")
 
-    say(f"bandits list KIND           list the {', '.join(groups)}, or all")
+    say(f"bandits list KIND           list the {', '.join(kinds)}, or all")
     say("bandits list KIND WORDS     search, as in: bandits list agents side information")
     say("bandits list KIND NAME      explain one, as in: bandits list experiments tour")
 

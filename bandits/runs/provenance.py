@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import Any
 
 from ..io.plugins.files import plugins
-from ..io.plugins.sources import engine_digest
+from ..io.plugins.sources import engine_digest, is_engine_edited
 from ..io.plugins.trust import sign_plugin
 from ..io.plugins.user_code import definitions
 from ..io.store.run_entries import PluginEntry
@@ -35,7 +35,8 @@ from ..version import __version__
 
 _LIBRARIES = ("numpy", "scipy", "numba", "pyarrow", "pandas", "ray", "cma", "optuna", "pypop7")  # where installed
 
-_engine_at_start = engine_digest()
+# A notebook may import this module long after the agents that it plays.
+_engine_at_start = UNKNOWN if is_engine_edited() else engine_digest()
 
 
 def list_code_hashes(facts: RecordLike | None = None) -> list[str]:

@@ -7,19 +7,19 @@ which the first call of a kernel compiles, and the libraries that write log rows
 from __future__ import annotations
 
 from contextlib import suppress
-from importlib import import_module
 
 import numpy as np
 import pyarrow as pa
 
 from ..numerics.compile_notice import notice
+from ..registry import import_folder
 
 notice.wanted = False  # silence the compiler's notice: the run reports which cell a worker compiles
 
 with suppress(Exception):  # an error recurs, and is reported, where the code is used
     # Installed plug-ins are left to the workers: their imports may initialise CUDA, which a fork cannot use.
-    for folder in ("bandits.agents", "bandits.environments"):
-        import_module(folder)
+    import_folder("agent")
+    import_folder("environment")
 
     from ..io.store.parts import column, encode
     from ..numerics.kernels import count_pulls

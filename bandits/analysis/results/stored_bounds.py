@@ -33,8 +33,8 @@ def read_main_bound(row: Row) -> Bound | None:
 
     allocation = row.get("bound_allocation")  # older runs have no such column
     if allocation is not None:
-        allocation = np.array(allocation)
-    constants = np.array(row["bound_constants"])
+        allocation = np.array(allocation, dtype=float)
+    constants = np.array(row["bound_constants"], dtype=float)
     return Bound(row["bound_name"], constants, tuple(row["bound_starts"]), allocation, read_bound_status(row))
 
 

@@ -21,7 +21,7 @@ from functools import cache, cached_property, lru_cache
 from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec
 from pathlib import Path
 
-from ...checkout import CHECKOUT, FOLDERS, PACKAGE
+from ...checkout import CHECKOUT, FOLDERS, IMPORTED_AT_NS, PACKAGE
 from ...errors import PluginError
 
 _SOURCE_ROOTS = tuple(str(home) for home in (PACKAGE, CHECKOUT) if home is not None)
@@ -71,6 +71,12 @@ def engine_digest(homes: Sequence[str] = _SOURCE_ROOTS) -> str:
     for name, file in sorted(_list_package_files(homes).items()):
         digest.update(f"{name} {hash_file(file)}\n".encode())
     return digest.hexdigest()
+
+
+def is_engine_edited() -> bool:
+    """Return whether a source of the package was written after this process imported the package."""
+    files = _list_package_files(_SOURCE_ROOTS).values()
+    return any(IMPORTED_AT_NS < file.stat().st_mtime_ns <= time.time_ns() for file in files)
 
 
 def hash_package(package: str) -> dict[str, str]:
