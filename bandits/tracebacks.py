@@ -1,6 +1,7 @@
-"""Tracebacks of a `UsageError` without the engine's frames, so that they end at the user's own line.
+"""Tracebacks with all of the user's frames and none of the engine's, for wrong input and for bugs in a user's class.
 
-Only the printing of an uncaught error changes. ``BANDITS_TRACEBACK=1`` prints the whole traceback.
+Only the printing of an uncaught error changes, and the record of a failed task. ``BANDITS_TRACEBACK=1`` keeps the whole
+traceback.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ import sys
 import traceback
 from types import TracebackType
 
-from .errors import UsageError, is_library
+from .errors import BanditsError, PlayError, UsageError, get_package, list_user_frames
 
 _HIDDEN_PACKAGES = ("bandits", "contextlib", "functools")  # the last two add frames around the engine's functions
 _HINT = "Frames inside bandits are hidden; the environment variable BANDITS_TRACEBACK=1 shows them."
@@ -21,45 +22,76 @@ def install() -> None:
     previous_hook = sys.excepthook
 
     def print_error(kind: type[BaseException], error: BaseException, frames: TracebackType | None) -> None:
-        if isinstance(error, UsageError) and not _is_whole_requested():
-            print(_HINT, file=sys.stderr)  # noqa: T201 - where Python prints the error
-            _hide_engine_frames(error)
+        if isinstance(error, UsageError | PlayError) or _is_raised_by_user_class(error):
+            print(_shorten_traceback(error), end="", file=sys.stderr)  # noqa: T201 - where Python prints the error
             frames = error.__traceback__
         previous_hook(kind, error, frames)
 
     sys.excepthook = print_error
-    UsageError._render_traceback_ = _format_for_ipython  # type: ignore[attr-defined]  # IPython looks for this name
+    for kind in (UsageError, PlayError):
+        kind._render_traceback_ = _format_for_ipython  # type: ignore[union-attr]  # IPython looks for this name
 
 
-def _format_for_ipython(error: UsageError) -> list[str]:
-    if _is_whole_requested():
-        return "".join(traceback.format_exception(error)).splitlines()
-
-    _hide_engine_frames(error, ("IPython", *_HIDDEN_PACKAGES))
-    return [_HINT, *"".join(traceback.format_exception(error)).splitlines()]
-
-
-def _is_whole_requested() -> bool:
-    return os.environ.get("BANDITS_TRACEBACK", "") not in ("", "0")
+def format_user_bug(error: BaseException | None) -> str:
+    """Return the short traceback of an error that a user's class has caused; empty for any other error."""
+    for cause in _list_causes(error):
+        if _is_raised_by_user_class(cause):
+            _shorten_traceback(cause)
+            return "".join(traceback.format_exception(cause))
+    return ""
 
 
-def _hide_engine_frames(error: BaseException, packages: tuple[str, ...] = _HIDDEN_PACKAGES) -> None:
-    """Remove the frames of these packages from an error and its causes. Drop the causes that precede user code."""
-    chain = [error]
-    while (cause := _get_cause(chain[-1])) is not None and cause not in chain:
-        chain.append(cause)
+def keep_worker_traceback(error: BaseException, text: str) -> None:
+    """Attach a traceback to an error as text, because pickling drops frames and causes."""
+    vars(error)["_worker_traceback"] = text and f"In a worker process:\n{text}\n"
+
+
+def _format_for_ipython(error: BaseException) -> list[str]:
+    preface = _shorten_traceback(error, ("IPython", *_HIDDEN_PACKAGES))
+    return "".join([preface, *traceback.format_exception(error)]).splitlines()
+
+
+def _is_raised_by_user_class(error: BaseException) -> bool:
+    """Return whether an error has passed through user code that the engine called."""
+    frames = error.__traceback__
+    while frames is not None and get_package(frames.tb_frame) != "bandits":
+        frames = frames.tb_next
+    return isinstance(error, Exception) and bool(list_user_frames(frames))
+
+
+def _shorten_traceback(error: BaseException, packages: tuple[str, ...] = _HIDDEN_PACKAGES) -> str:
+    """Remove the frames of these packages, and the causes inside the engine. Return the text to print first."""
+    from_worker: str = vars(error).get("_worker_traceback", "")
+    if os.environ.get("BANDITS_TRACEBACK", "") not in ("", "0"):
+        return from_worker
 
     last_shown = error
-    for link in chain:
-        frames = list(traceback.walk_tb(link.__traceback__))
-        link.__traceback__ = None
-        for frame, line in reversed(frames):
-            if str(frame.f_globals.get("__name__")).partition(".")[0] in packages:
-                continue
-            link.__traceback__ = TracebackType(link.__traceback__, frame, frame.f_lasti, line)
-            if not is_library(frame.f_code.co_filename):
-                last_shown = link
-    last_shown.__cause__ = None  # also suppresses the context
+    for cause in _list_causes(error)[1:]:
+        if isinstance(last_shown, BanditsError) and not list_user_frames(cause.__traceback__):
+            last_shown.__cause__ = None  # also hides the context; our message repeats such a cause
+            continue
+        if _get_cause(last_shown) is None:
+            last_shown.__cause__ = cause
+        last_shown = cause
+
+    for link in _list_causes(error):
+        steps = []
+        while (step := link.__traceback__) is not None:
+            steps.append(step)
+            link.__traceback__ = step.tb_next
+        for step in reversed(steps):
+            if get_package(step.tb_frame) not in packages:
+                link.__traceback__ = TracebackType(link.__traceback__, step.tb_frame, step.tb_lasti, step.tb_lineno)
+    return f"{_HINT}\n{from_worker}"
+
+
+def _list_causes(error: BaseException | None) -> list[BaseException]:
+    """Return an error, followed by the errors that Python prints above it."""
+    chain = []
+    while error is not None and error not in chain:
+        chain.append(error)
+        error = _get_cause(error)
+    return chain
 
 
 def _get_cause(error: BaseException) -> BaseException | None:

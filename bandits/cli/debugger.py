@@ -5,9 +5,9 @@ from __future__ import annotations
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
-from types import FrameType, TracebackType
+from types import TracebackType
 
-from ..errors import in_one_line, is_library
+from ..errors import in_one_line, list_user_frames
 from ..text.terminal import remark
 
 
@@ -40,13 +40,9 @@ def _debug(error: BaseException) -> None:
 
 def _trim_traceback(original: TracebackType | None) -> TracebackType | None:
     """Cut a traceback after the last frame of the user's code. Return None if there is no such frame."""
+    user_frames = list_user_frames(original)
     shortened = None
     for frame, line in reversed(list(traceback.walk_tb(original))):
-        if shortened is not None or _is_user_frame(frame):
+        if shortened is not None or frame in user_frames:
             shortened = TracebackType(shortened, frame, frame.f_lasti, line)
     return shortened
-
-
-def _is_user_frame(frame: FrameType) -> bool:
-    module = str(frame.f_globals.get("__name__"))
-    return not module.startswith("bandits.") and not is_library(frame.f_code.co_filename)
