@@ -11,6 +11,7 @@ import pytest
 from small_study import SERIAL
 
 from bandits import Experiment, environment, load, run
+from bandits.cli.export import _format_dat
 
 READERS = {
     "json": pd.read_json,
@@ -69,3 +70,14 @@ def test_cells_with_different_columns_share_one_table(bandits, tmp_path):
         rows = log.dataset().to_table()
     assert sorted(map(len, rows["pulls"].to_pylist())) == [2] * 4 + [3] * 4
     assert set(rows["cell"].to_pylist()) == {cell.key for cell in log.cells}
+
+
+def test_different_labels_stay_different_in_a_dat_file():
+    labels = ["top 5", "top %5", "top_5", "top_5_2", "top #5", "top 5", "a, b"]
+    table = pd.DataFrame({"agent": labels, "a b": range(7), "a&b": [np.nan, *range(6)]})
+
+    head, *rows = (line.split() for line in _format_dat(table).splitlines())
+
+    assert head == ["agent", "a_b", "a_b_2"]
+    assert [row[0] for row in rows] == ["top_5_5", "top_5_4", "top_5", "top_5_2", "top_5_3", "top_5_5", "a,b"]
+    assert rows[0][1:] == ["0", "nan"]
