@@ -9,9 +9,6 @@ over the features x and rewards r of the arms that were played. `linucb` has one
 of a proof. No linear agent has an intercept: for arms that are good whatever the features are, one feature must always
 be 1.
 
-A round is `act` and `update` of `LinearPolicy` in _linear.py, which call `score` below. The regression is `Ridge` in
-_regression/ridge.py.
-
 Differences from [1]: the paper's Algorithm 1 is `linucb_disjoint`; the hybrid model, with parameters of both kinds, is
 not implemented. The paper's alpha is for rewards in [0, 1]; here alpha is multiplied by the scale of the rewards. That
 scale is the width of the rewards' interval, or the noise level that the agent learns if the interval is not 1 to 2
@@ -22,6 +19,9 @@ References:
     [1] Li, Chu, Langford and Schapire, "A Contextual-Bandit Approach to Personalized News Article Recommendation",
         WWW 2010, Algorithm 1; alpha = 1 + sqrt(ln(2 / delta) / 2) from its Section 3.1.
 """
+
+# A round is `act` and `update` of `LinearPolicy` in _linear.py, which call `score` below. The regression is `Ridge` in
+# _regression/ridge.py.
 
 from __future__ import annotations
 

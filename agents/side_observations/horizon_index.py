@@ -9,9 +9,6 @@ information W, the sum of the precisions P of its observations. u is the informa
 - For other rewards, ``kl(p, q) = (p - q)^2 / 2``. All precisions are divided by a noise factor that is estimated as in
   `information_index`, so the noise levels need to be right only relative to each other.
 
-A round is `choose` and `learn_revealed` in _horizon_kernels.py, where `_decide` has the rule. This file holds the
-state.
-
 *Prior.* Its centre c is the average, and ``top`` the maximum, of the posterior means m under the previous prior. Both
 start at 1/2 for bounded rewards, and else at the first observation. The prior is worth the information k:
 
@@ -53,6 +50,9 @@ Exploration comes early, so a run is no prefix of a longer run. After the horizo
 
 Provenance: this project's own construction. No guarantee is proved. `benchmarks/regret/stress.py` measures the regret.
 """
+
+# A round is `choose` and `learn_revealed` in _horizon_kernels.py, where `_decide` has the rule. This file holds the
+# state.
 
 from __future__ import annotations
 

@@ -7,9 +7,6 @@ finite. Playing arm i in round t reveals, for every such arm j,
 
 and nothing about the other arms. The reward is the arm's own observation X[t, i].
 
-A round is `GraphBandit.step` in _graph_bandit.py. The bound is in _bounds.py, and graphs are read in
-_feedback_graph.py. This file declares the parameters.
-
 An arm with an infinite ``sigma[i][i]`` has no self-loop. Such an arm incurs regret as usual, but the reward is not
 observed: it is 0 in the feedback and in the log. Agents that learn from rewards alone decline such a problem.
 
@@ -27,6 +24,9 @@ References:
     [2] Atsidakou, Papadigenopoulos, Caramanis, Sanghavi and Shakkottai, "Asymptotically-Optimal Gaussian Bandits with
         Side Observations", ICML 2022.
 """
+
+# A round is `GraphBandit.step` in _graph_bandit.py. The bound is in _bounds.py, and graphs are read in
+# _feedback_graph.py. This file declares the parameters.
 
 from __future__ import annotations
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from dataclasses import replace
@@ -48,7 +49,11 @@ def test_checking_titles_builds_at_most_two_labels_per_trial(monkeypatch):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "unneeded"),
-    [(["list"], HEAVY_PACKAGES), (["--help"], {"numpy", "rich.console"}), (["show", "nowhere"], {"numba", "torch"})],
+    [
+        (["list"], HEAVY_PACKAGES | {"bandits.experiments"}),
+        (["--help"], {"numpy", "rich.console"}),
+        (["show", "nowhere"], {"numba", "torch"}),
+    ],
 )
 def test_command_imports_no_unneeded_package(arguments, unneeded):
     code = f"""
@@ -104,3 +109,16 @@ def test_overview_and_page_of_an_agent_show_the_recommendation(bandits):
 
 def test_plugin_with_the_name_of_a_recommended_agent_is_not_marked():
     assert not is_recommended(replace(lookup("agent", "sharing_ucb"), origin="mine"))
+
+
+def test_overview_names_the_main_environment_of_each_core_setting_first(bandits):
+    first_names = re.findall(r"\d+  +(\w+)", bandits("list").out)
+
+    assert first_names[:4] == ["gaussian_side_observations", "collaborative", "linear", "bernoulli"]
+
+
+def test_parameters_of_an_agent_come_before_its_derivation(bandits):
+    text = bandits("list", "agents", "horizon_index").out
+
+    assert text.index("information_weight:") < text.index("default") < text.index("The horizon index:")
+    assert "This file" not in text
