@@ -4,12 +4,13 @@ import os
 import subprocess
 import sys
 
+import numba
 import numpy as np
 import pytest
 from numba.core import compiler, cpu
 
 from bandits.cli import doctor
-from bandits.numerics import numba_internals, pipeline
+from bandits.numerics import kernel_cache, numba_internals, pipeline
 from bandits.numerics.compiled import Compiled
 from bandits.numerics.kernels import inline, kernel
 from bandits.scheduler.worker import _exit_on_timeout
@@ -60,6 +61,55 @@ def test_new_process_loses_no_fast_path_with_empty_or_filled_cache(tmp_path):
 
         assert output.strip() == "True []", cache
         assert any(path.is_file() for path in tmp_path.rglob("*"))
+
+
+# Each kernel calls other symbols of numba's runtime: memory, hashes, typed containers, LAPACK, generators, exceptions.
+KERNELS = """
+import math, sys
+import numpy as np
+from bandits.numerics import kernel_cache
+from bandits.numerics.kernels import kernel
+
+@kernel
+def allocate(n):
+    if n < 0:
+        raise ValueError("negative")
+    return np.ones(n).size + math.gamma(n)
+
+@kernel
+def look_up(n):
+    return {"arm": n}["arm"] + len({n, 2})
+
+@kernel
+def multiply(n):
+    np.random.seed(n)
+    return np.dot(np.ones(n), np.ones(n)) + int(np.random.random())
+
+if sys.argv[2] == "untested":
+    kernel_cache._TESTED_NUMBAS = ()
+function = globals()[sys.argv[1]]
+print(int(function(4)), len(function.machine_code.stats.cache_hits), "numba.np.polynomial" in sys.modules)
+"""
+
+
+@pytest.mark.parametrize(
+    ("name", "result"),
+    [
+        ("allocate", "10"),
+        pytest.param("look_up", "6", marks=pytest.mark.slow),
+        pytest.param("multiply", "4", marks=pytest.mark.slow),
+    ],
+)
+def test_new_process_loads_cached_kernels_without_the_compiler_only_on_a_tested_numba(tmp_path, name, result):
+    (tmp_path / "kernels.py").write_text(KERNELS)
+
+    def run(numba_kind):
+        command = [sys.executable, tmp_path / "kernels.py", name, numba_kind]
+        return subprocess.check_output(command, env=os.environ | {"NUMBA_CACHE_DIR": str(tmp_path)}, text=True).split()
+
+    assert run("this") == [result, "0", "True"]
+    assert run("this") == [result, "1", str(numba.__version__ not in kernel_cache._TESTED_NUMBAS)]
+    assert run("untested") == [result, "1", "True"]
 
 
 def test_kernels_compile_without_private_names_and_doctor_reports_the_loss(lost, monkeypatch):
