@@ -39,7 +39,7 @@ from ..registry import list_loaded_entries
 from ..text.wording import join_first_names
 from .jobs import Job
 
-_CATALOGUE = tuple(f"bandits.{folder}" for folder in FOLDERS)  # a worker imports all of these, and plays a few
+_CATALOGUE = tuple(f"bandits.{folder}" for folder in FOLDERS)  # a worker may import all of these, and plays a few
 _ALGORITHMS = (*_CATALOGUE, NEURAL_LIBRARY)  # the rest of the package is the engine
 _REMEDIES = {
     "module": "install the driver's code on the node",

@@ -94,7 +94,7 @@ def read_policy_file(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict
     metadata = json.loads(arrays.pop(_METADATA).tobytes())
     if metadata["format"] != FORMAT:
         raise PolicyFileError(
-            f"{path} was saved by version {metadata['version']} of this package: install that, or later"
+            f"{path} was saved by version {metadata['version']} of this package: upgrade bandits to read it"
         )
     return metadata, arrays
 
