@@ -72,6 +72,46 @@ MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows
     "bandits.errors": None,
 }
 
+# What the neural guides import, and the types that plug-ins get. The rest of these modules is internal, so they have no
+# __all__.
+NEURAL_NAMES = {
+    "images": "load_image save_image",
+    "noise": "Noise",
+    "training.networks": "Networks descend",
+    "pipelines.denoisers": "load",
+    "pipelines.pixels": "PixelDiffusion",
+    "pipelines.schedule": "Schedule linear",
+    "methods.diffusion.restorers": "register_operator register_restorer",
+    "methods.diffusion.models.interfaces": "Codec EpsModel FlowModel LinearOp",
+    "methods.diffusion.models.sampler": "Diffusion Restored",
+    "methods.diffusion.models.network": "Network run_scheduler",
+    "methods.diffusion.models.analytic": "GaussianFlow",
+    "methods.diffusion.models.series": "load_series",
+    "methods.diffusion.inverse.operators": "Inpainting",
+    "methods.diffusion.inverse.ddrm": "ddrm",
+    "methods.diffusion.inverse.psld": "psld",
+    "methods.diffusion.flows.flow": "Flow even_times",
+    "methods.diffusion.flows.rf_inversion": "rf_inversion",
+    "methods.diffusion.noise_search.policies": "fit_noise",
+    "methods.diffusion.noise_search.rewards": "register_reward",
+    "methods.diffusion.noise_search.rollouts": "ddim_sampler",
+    "methods.diffusion.constrained.constraints": "argmax_at argmin_at ball box convex half_spaces mean value_at",
+    "methods.diffusion.constrained.cps": "cps",
+    "methods.diffusion.constrained.projection": "Constraints",
+    "methods.diffusion.constrained.study": "gaussian_prior",
+    "methods.language.exact_language": "Language bound sampled",
+    "methods.language.learning": "load_language_model",
+    "methods.peft.retrainers": "register_retrainer",
+    "methods.peft.reader_tasks": "Group",
+    "methods.unlearning.methods": "register_unlearner",
+    "methods.unlearning.request": "Request",
+    "methods.unlearning.documents": "forget_documents",
+    "methods.unlearning.minnorm_og": "simplify",
+    "methods.representations.exact_infonce": "exact_loss minimisers step_functions",
+}
+NEURAL_MODULES = {f"bandits.neural.{module}": names.split() for module, names in NEURAL_NAMES.items()}
+MODULES = {**MODULES, **NEURAL_MODULES}
+
 
 def lists() -> dict[str, str]:
     """Return the short pages by their file names."""
