@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import runpy
 import shlex
 from pathlib import Path
 
@@ -13,24 +14,14 @@ import snippets
 PAGE = snippets.ROOT / "docs/neural.md"
 
 
-def write_reviews() -> None:
-    """Write the 200 sentences of Pang and Lee's polarity data that gensim brings."""
-    import pandas as pd
-    from gensim.test.utils import datapath
-
-    with Path(datapath("pang_lee_polarity.cor")).open(encoding="cp1252") as lines:
-        rows = [line.strip().removeprefix("__label__").split(" ", 1) for line in lines]
-    pd.DataFrame(rows, columns=["label", "text"]).to_csv("reviews.csv", index=False)
-
-
 def tuned(bandits, *options: object) -> dict:
     """Save the files of the page, write the data, and run its search with more options. Return the JSON."""
     pytest.importorskip("peft", reason="peft is not installed")
     pytest.importorskip("gensim", reason="gensim is not installed")
     for block in snippets.blocks(PAGE):
-        if block.file == "lora.py":
+        if block.file in ("reviews.py", "lora.py", "predict.py"):
             Path(block.file).write_text(block.text)
-    write_reviews()
+    runpy.run_path("reviews.py")
 
     command = re.search(r"^    bandits (tune lora\.py .*--out results/lora.*)$", PAGE.read_text(), flags=re.M)[1]
     result = bandits(*shlex.split(command), *options, "--json")
@@ -39,14 +30,12 @@ def tuned(bandits, *options: object) -> dict:
 
 
 def held_out_loss() -> float:
-    """The loss of the winner's adapter, loaded by peft alone, on the last 80 rows of the page's split."""
+    """The loss of the winner's adapter, loaded as the page does, on the last 80 rows of the page's split."""
     import pandas as pd
     import torch
-    from peft import AutoPeftModelForSequenceClassification
-    from transformers import AutoTokenizer
 
-    model = AutoPeftModelForSequenceClassification.from_pretrained("results/lora/best/adapter", num_labels=2).eval()
-    tokenizer = AutoTokenizer.from_pretrained(model.peft_config["default"].base_model_name_or_path)
+    loaded = runpy.run_path("predict.py")
+    model, tokenizer = loaded["model"], loaded["tokenizer"]
     rows = pd.read_csv("reviews.csv").sample(frac=1, random_state=0)[120:]
     tokens = tokenizer(list(rows["text"]), padding=True, truncation=True, max_length=32, return_tensors="pt")
     with torch.no_grad():
