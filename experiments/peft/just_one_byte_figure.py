@@ -1,6 +1,6 @@
 """Figure of a run of just_one_byte: the held-out loss and the drift of the replicas, against the step.
 
-python experiments/peft/just_one_byte_figure.py results/just_one_byte docs/figures/just_one_byte.png
+python -m bandits.experiments.peft.just_one_byte_figure results/just_one_byte docs/figures/just_one_byte.png
 """
 
 from __future__ import annotations
