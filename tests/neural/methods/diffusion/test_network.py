@@ -166,7 +166,7 @@ def test_guided_law_is_the_class_at_scale_one_and_the_mixture_at_zero():
 
 
 def test_ddim_warns_where_it_misses_its_levels():
-    with pytest.warns(UserWarning, match="misses its next noise levels, with strides of 16"):
+    with pytest.warns(UserWarning, match="misses its next noise levels, because it rounds each step down to 16 of"):
         run_scheduler("DDIMScheduler", build_network(), Z, calls=60)
 
 

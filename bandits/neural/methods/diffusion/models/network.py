@@ -219,9 +219,10 @@ def _set_most_steps(scheduler: Any, calls: int) -> None:
 
     strides = -scheduler.timesteps.diff().float()
     if name.startswith("DDIM") and strides.mean() > _MAX_STRIDE * (levels // steps):
-        remedy = "the sampler euler is DDIM without that error"
+        remedy = "use the sampler euler, which is DDIM without that error"
     elif name.startswith("PNDM") and (strides > levels // steps).any():  # at its order, any miss is the main error
         remedy = f"give it a budget whose steps divide {levels}; {steps} steps take {len(scheduler.timesteps)} calls"
     else:
         return
-    warnings.warn(f"{name} misses its next noise levels, with strides of {levels // steps}: {remedy}", stacklevel=1)
+    cause = f"it rounds each step down to {levels // steps} of the {levels} levels"
+    warnings.warn(f"{name} misses its next noise levels, because {cause}: {remedy}", stacklevel=1)

@@ -119,4 +119,4 @@ def _ask_for_columns(table: Table, texts: tuple[str, ...], target: str) -> BadPa
     if len(table.columns) > 1:
         remedy = "name them, as in " + " ".join(f'--set "*.{name}={value}"' for name, value in options.items())
     found = join_first_names([*map(quote_cell, table.columns)], "and")
-    return BadParameter(f"{table.name} has the columns {found}, which do not say the text and the label: {remedy}")
+    return BadParameter(f"{table.name} has the columns {found}, but the text or the label is not recognised: {remedy}")

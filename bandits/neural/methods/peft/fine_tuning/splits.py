@@ -61,7 +61,7 @@ def _select_files(split: str, files: Sequence[Path]) -> list[Path]:
     selected = [file for file in files if rank(file) == best]
     if len({file.with_name(_SHARD.sub("", file.name)) for file in selected}) > 1:
         found = join_first_names([f"{file.parent.name}/{file.name}" for file in selected], "and")
-        raise BadParameter(f"text: {found} are all named as {split} data: name one file for each split, by --text each")
+        raise BadParameter(f"text: {found} are all named as {split} data: pass one --text FILE for each split")
     return selected
 
 
@@ -147,7 +147,7 @@ def _cut_distinct_rows(rows: Mapping[int, Row], origin: str, strata: Sequence[st
     for stratum in strata:
         units = units_by_stratum.get(stratum, [])
         if len(units) < _MIN_ROWS:
-            remedy = "add more, or raise length if they differ later" if n_repeated else "add more"
+            remedy = "add more, or raise length if long rows begin alike" if n_repeated else "add more"
             raise BadParameter(
                 f"the data have {len(units)} different {stratum}, expected at least {_MIN_ROWS}: {remedy}"
             )
@@ -171,5 +171,5 @@ def _cut_training_rows(rows: Mapping[int, Row]) -> tuple[list[int], list[int]]:
         chosen = random.Random(0).sample(units, int(len(units) / divisor))
         held_out |= {number for unit in chosen for number in unit}
     if not held_out:
-        raise BadParameter(f"{count(len(rows), 'training row')} are too few to tune on a fifth: add a validation split")
+        raise BadParameter(f"{count(len(rows), 'training row')} are too few to hold some out: add a validation split")
     return [number for number in rows if number not in held_out], sorted(held_out)
