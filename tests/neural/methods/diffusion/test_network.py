@@ -101,11 +101,12 @@ def test_guided_latents_equal_those_of_stable_diffusion(name, calls, prediction)
 def test_every_scheduler_samples_a_gaussian_within_its_budget(name):
     model = GaussianEps(torch.tensor([0.7]), torch.tensor([[0.25]]), linear())
     network = Network(model, linear())
+    calls = 49 if name == "PNDMScheduler" else 50  # PNDM then takes 40 steps, which divide the 1000 levels
     torch.manual_seed(0)
 
-    x = run_scheduler(name, network, torch.randn(2000, 1, 1, 1), calls=50)
+    x = run_scheduler(name, network, torch.randn(2000, 1, 1, 1), calls=calls)
 
-    assert 48 * 2000 <= network.evaluated <= 50 * 2000
+    assert 48 * 2000 <= network.evaluated <= calls * 2000
     assert (float(x.mean()), float(x.std())) == pytest.approx((0.7, 0.5), abs=0.08)
 
 
