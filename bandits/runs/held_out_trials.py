@@ -82,8 +82,8 @@ def run_trials(
 
     if request.settings.part:
         raise BadParameter(
-            f"'{study.name}' tunes its methods first, which a part cannot do: leave out --part, or give each method "
-            'its setting, as in --agents "+lora(lr=0.001)"'
+            f"'{study.name}' tunes its methods first, which a part cannot do: leave out --part, or select a method "
+            'and fix its setting, as in --agents lora --set "*.lr=0.001"'
         )
 
     tuning = tuning or _DEFAULT_TUNING
