@@ -190,3 +190,10 @@ def test_planted_fault_is_found(fault, tmp_path, monkeypatch):
     monkeypatch.setattr(cls, method, faulty_method)
 
     assert judge(case, tmp_path).kind == "silently wrong"
+
+
+@pytest.mark.parametrize("costs", ["number", "pair"])
+def test_agent_on_arrays_gets_its_costs_while_another_learner_is_inactive(costs, tmp_path):
+    case = complete(Case(costs=costs, learners="all", activity="rates", agent="arrays"))
+
+    assert judge(case, tmp_path).kind == "right"
