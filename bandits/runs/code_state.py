@@ -32,12 +32,13 @@ class CodeState:
     Attributes:
         fingerprint: Hash of the code; None if unknown, in which case the definition always counts as changed.
         sources: The files that hold the definition, with their local imports.
-        has_secret: As in `Fingerprint`.
+        has_secret, redacted: As in `Fingerprint`.
     """
 
     fingerprint: str | None
     sources: Sequence[Source]
     has_secret: bool = False
+    redacted: str | None = None
 
 
 def read_code_states(experiment: Declaration, call_isolated: IsolatedCall) -> dict[Name, CodeState]:
@@ -106,7 +107,8 @@ def _build_code_state(origin: str, code_fingerprint: Fingerprint) -> CodeState:
     if digest is None and is_plugin:
         hashes = [source.sha256 for plugin in plugins() for source in plugin.sources]
         digest = hashlib.sha256("".join(sorted(hashes)).encode()).hexdigest()
-    return CodeState(digest, deduplicate_sources([*sources, *cells]), code_fingerprint.has_secret)
+    sources = deduplicate_sources([*sources, *cells])
+    return CodeState(digest, sources, code_fingerprint.has_secret, code_fingerprint.redacted)
 
 
 def _read_module_sources(module: str) -> Sequence[Source]:

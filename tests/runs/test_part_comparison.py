@@ -192,3 +192,24 @@ if __name__ == "__main__":
 
     run_script(3, "GAP[:2]", "0.5")
     assert "different code: the code of two_arms differs" in bandits("merge", "part1", "part3", "--out", "other").err
+
+
+@pytest.mark.parametrize("is_released", [False, pytest.param(True, marks=slow)])
+def test_warning_stays_until_an_update_replaces_the_cell(play, merge, bandits, monkeypatch, is_released):
+    for gap in ("0.5", "0.9"):
+        play('os.getenv("GAP")', GAP=gap)
+    merge()
+    if is_released:
+        folder = RunFolder("whole")
+        record = folder.read_record()
+        del record.differences
+        folder.write_record(record)
+    monkeypatch.setenv("GAP", "0.9")
+
+    before = bandits("show", "whole")
+    updated = bandits("run", "machine2/project/study.py", "--backend", "serial", "--out", "whole")
+    after = bandits("show", "whole")
+
+    assert "$GAP differs" in before.out
+    assert "1 stale" in updated.err
+    assert "$GAP" not in after.out + after.err

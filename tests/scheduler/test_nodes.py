@@ -116,7 +116,10 @@ def test_missing_variable_is_named_once_and_an_update_plays_again(lab, monkeypat
     assert "$GAP" in warning
     assert NODE in warning
     assert "54321" not in warning
+    assert RunFolder("run").read_record().differences == [warning]
+    assert warning in str(load("run"))
     assert (lab.update().code, lab.regret) == (0, 54.321)
+    assert "$GAP" not in str(load("run"))
 
 
 def test_harmless_differences_get_no_warning(lab, monkeypatch, tmp_path):

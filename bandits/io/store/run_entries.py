@@ -62,6 +62,7 @@ class DefinitionEntry(TypedDict):
     kind: str
     name: str
     fingerprint: str | None
+    redacted: NotRequired[str | None]
     sources: list[str]
     cells: list[str]
 

@@ -25,6 +25,9 @@ from .run_entries import (
 
 UNKNOWN = "unknown"  # in place of the hash of code that lies in no file, or that a run has not recorded
 
+# Releases 0.10.0 and 0.11.0 kept their warnings about parts and nodes only among the notes, with these words
+_RELEASED_DIFFERENCES = (", so the merged run may mix two experiments", ", so results may differ: ")
+
 _REQUIRED: Any = object()
 _T = TypeVar("_T")
 
@@ -139,6 +142,7 @@ class RunRecord:
     resumed = _Entry[Sequence[ResumeEntry]]("resumed", ())
     data_description = _Entry[Sequence[str]]("data_description", ())  # paragraphs on what the trials have read
     notes = _Entry[Sequence[str]]("notes", ())
+    differences = _Entry[Sequence[str]]("differences", ())  # between parts or nodes: see `list_differences`
 
     # Hardware
     machine = _Entry[Mapping[str, Any]]("machine", {})
@@ -182,6 +186,11 @@ class RunRecord:
         record = self.copy()
         record.status = status
         return record
+
+    def list_differences(self) -> list[str]:
+        """Return the warnings that parts or nodes have played other code or data, also those of earlier releases."""
+        former = [note for note in self.notes if any(words in note for words in _RELEASED_DIFFERENCES)]
+        return list(dict.fromkeys([*former, *self.differences]))
 
     @property
     def is_neural(self) -> bool:

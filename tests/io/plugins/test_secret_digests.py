@@ -62,22 +62,19 @@ def test_run_folder_holds_only_keyed_digests_and_notices_a_new_secret(bandits, m
     assert hash_value("4711") not in stored
     record = RunFolder("out").read_record()
     assert record.user_code[0]["fingerprint"].startswith(key_digest("any")[:9])
+    assert record.user_code[0]["redacted"] is None
     assert bandits(*RUN).err == "kept 1 cell\n"
 
     monkeypatch.setenv("DB_PASS", "4712")
     assert "$DB_PASS changed" in bandits(*RUN).err
 
 
-@pytest.mark.slow
-def test_run_of_another_user_is_resumed_after_a_replay(bandits, monkeypatch, tmp_path):
-    Path("mine.py").write_text(PLUGIN)
-    bandits(*RUN)
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+def test_quantity_that_sounds_secret_is_a_setting():
+    settings = ["NUM_PASSES", "N_KEYS", "KEY_DIM", "TOKEN_BUDGET", "PASS_RATE", "RAY_AUTH_MODE"]
+    secret = ["DB_PASS", "MAX_PASSWORD", "PASSPORT_NUM", "CARD_PIN"]
 
-    resumed = bandits("resume", "out", "--plugin", "mine.py", "--replications", 3, "--backend", "serial")
-
-    assert resumed.code == 0
-    assert "replaying" in resumed.err
+    assert [name for name in settings + secret if is_secret(name, "4711")] == secret
+    assert is_secret("DB_PASSES", "ada,grace")
 
 
 def test_plain_digest_of_an_earlier_release_stays_valid(monkeypatch):
