@@ -22,6 +22,7 @@ AT_IMPORT = {top}
 @register_environment("service")
 class Service:
     n_arms = 2
+    reward_range = (0, 1)
 
     def __init__(self, rng):
         self.gap = {gap}
@@ -29,7 +30,7 @@ class Service:
     def step(self, arm):
         return 0.0, self.gap
 
-EXPERIMENT = Experiment(name="s", environments="service", agents=["uniform", "round_robin"], horizon=1, replications=4)
+EXPERIMENT = Experiment(name="s", environments="service", agents=["uniform", "ucb1"], horizon=1, replications=4)
 """
 TRIAL = """
 import os
@@ -101,9 +102,9 @@ def test_interrupted_simulation_and_trial_continue_in_a_moved_folder(in_new_cont
     finished = stamp_parts("first")
     Path("first").rename("moved")
 
-    continued = in_new_container(*command.split())
+    continued = in_new_container(*command.split(), "--replications", 5)  # so that a cell is half finished
 
-    assert 0 < n_finished < len(load("moved").to_pandas()) == 8
+    assert 0 < n_finished < len(load("moved").to_pandas()) == 10
     assert set() < finished < stamp_parts("moved")
     assert continued.err.count("signing key") == 1
 
