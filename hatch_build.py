@@ -42,34 +42,26 @@ ORIGIN = re.compile(  # https://host/path, ssh://git@host/path or git@host:path;
 )
 LINK = re.compile(r"(?P<figure>!?)\[(?P<text>[^]]*)\]\((?P<path>[^):]+)\)")  # a colon would make it an address
 FOLDERS = ("agents", "environments", "experiments")
-REGISTERS = re.compile(r"\bregister_(agent|environment|experiment|trial|recipe|listener)\(")
 
 
 class TypesHook(BuildHookInterface[Any]):
-    """Adds a stub for each folder whose names are found at run time."""
+    """Adds the stubs of the clone, with the paths that the folders have in a wheel."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         """Called by hatchling before it packs a wheel; an editable installation has the folders of the checkout."""
         if version == "editable":
             return
         self._made = tempfile.TemporaryDirectory()
-        for folder in FOLDERS:
-            made = Path(self._made.name, f"{folder}.pyi")
-            made.write_text(stub(Path(self.root, folder)), encoding="utf-8")
-            build_data["force_include"][str(made)] = f"bandits/{folder}/__init__.pyi"
+        for stub in Path(self.root, "bandits").glob("*.pyi"):
+            made = Path(self._made.name, stub.name)
+            made.write_text(stub.read_text(encoding="utf-8").replace("\nfrom ", "\nfrom bandits."), encoding="utf-8")
+            name = f"{stub.stem}/__init__.pyi" if stub.stem in FOLDERS else stub.name
+            build_data["force_include"][str(made)] = f"bandits/{name}"
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         """Called when it is packed."""
         if version != "editable":
             self._made.cleanup()
-
-
-def stub(folder: Path) -> str:
-    """Import all that `bandits.registry.export_folder` lifts into a package."""
-    texts = {path: path.read_text(encoding="utf-8") for path in sorted(folder.rglob("*.py"))}
-    files = [path for path, text in texts.items() if REGISTERS.search(text) and "\n__all__ = " in text]
-    modules = [path.relative_to(folder).with_suffix("").parts for path in files]
-    return "".join(f"from .{'.'.join(parts)} import *\n" for parts in modules if not any(p[0] == "_" for p in parts))
 
 
 class IndexHook(MetadataHookInterface):

@@ -29,6 +29,7 @@ from entry_pages import (
     page_name,
     tabulate_parameters,
 )
+from make_stubs import write_stubs
 from plain_names import format_plain_names
 from reference_index import REFERENCE, index_page
 
@@ -58,6 +59,7 @@ MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows
     "bandits.neural.experiment": None,
     "bandits.neural.batch": None,
     "bandits.neural.agents": None,
+    "bandits.neural.plugins": None,
     "bandits.neural.methods.peft.tuners": None,
     "bandits.neural.methods.diffusion.samplers": None,
     "bandits.neural.methods.diffusion.denoisers": None,
@@ -473,7 +475,8 @@ def describe_options(params: Iterable[Any]) -> Iterator[tuple[str, str]]:
 
 
 def main() -> None:
-    """Write the short pages."""
+    """Write the short pages, and the stubs for type checkers."""
+    write_stubs()
     texts = lists()
     REFERENCE.mkdir(exist_ok=True)
     for name, text in texts.items():
