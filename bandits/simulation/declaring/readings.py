@@ -16,7 +16,7 @@ from ...active_pin import under_pin
 from ...errors import UsageError
 from ...version import RELEASES, __version__
 
-Reading = Mapping[str, Any]  # the fields given, types and labels of a `Spec`
+Reading = Mapping[str, Any]  # the fields given, types, labels and input_notes of a `Spec`
 Readings = Mapping[str, Reading]  # by the last release with that reading; empty if all releases agree
 
 
