@@ -35,6 +35,7 @@ class Schema(NamedTuple):
         columns: All columns in the order of the file, if some may be sparse.
         numbered: Whether labels of digits are numbers, so that 10 comes after 2, despite being stored as words.
         omits_zeros: Whether a column that the file lacks is 0 in every row, as in LIBSVM.
+        has_row_names: Whether the first column names the rows, and so is no feature.
     """
 
     label: str | None = None
@@ -42,6 +43,7 @@ class Schema(NamedTuple):
     columns: tuple[str, ...] = ()
     numbered: bool = False
     omits_zeros: bool = False
+    has_row_names: bool = False
 
 
 @dataclass(frozen=True, eq=False)
