@@ -68,7 +68,7 @@ class ReadsText:
         """Check that the model and the text exist, are large enough and have the declared digests."""
         if self.model:
             check_model(self.model, self.weights)
-        if self.text and self._digest(self.text) != self.text_digest:
+        if self.text and self._digest(self.text).partition("-")[0] != self.text_digest.partition("-")[0]:  # no marks
             raise BadParameter(f"the text in {self.text} has changed since the experiment was declared")
         width = self._width()
         tensor_checks.rank(self.rank, width, width)
