@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, Literal, cast
 
 import numpy as np
 
 from bandits.io.tables.columns import is_lists, is_number
-from bandits.io.tables.files import is_file, read_sparse_table
+from bandits.io.tables.files import asks_for_all, is_file, read_sparse_table
 from bandits.io.tables.identifiers import find_numeric_ids
 from bandits.io.tables.table import Table
 from bandits.io.tables.times import UnreadableTimes, make_cyclic_features, parse_times
 from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
-from bandits.text.wording import count, join_first_names
+from bandits.text.wording import count, join_first_names, join_names
 
 from .._tables.data import OUTCOME, PROPENSITY, to_snake_case
 from .._tables.rows import impute_mean, record_preparation
@@ -27,36 +27,68 @@ if TYPE_CHECKING:
 MAX_WORDS = 20  # distinct values of a categorical feature
 YEAR = 360  # days
 MAX_FEATURES = 10  # limit on default features: linear agents take time quadratic in the number of features
+_MOST_NAMED = 20  # columns in a note or warning
+
+FeatureNames = Sequence[str] | Literal["all"] | None
+
+
+def list_feature_names(features: FeatureNames) -> tuple[str, ...] | None:
+    """Return the parameter ``features`` as a tuple, which a cache can hash; None for the default."""
+    if features is None:
+        return None
+    return (features,) if isinstance(features, str) else tuple(features)
 
 
 def select_features(
     log: Table, other_columns: Sequence[str], requested: tuple[str, ...] | None, reward: FloatArray
-) -> tuple[dict[str, list[FloatArray]], list[str]]:
+) -> tuple[dict[str, list[FloatArray]], dict[str, str | None]]:
     """Return the features by the name of their column, and the columns that were left out, with the reason.
 
     The candidates are the ``requested`` columns, or by default the usable ``other_columns``. ``reward`` is (n,).
+    The reason is None for a column that only `MAX_FEATURES` keeps out.
     """
     columns: dict[str, list[FloatArray]] = {}
-    left_out: list[str] = []
-    names = other_columns if requested is None else map(log.find, requested)
+    left_out: dict[str, str | None] = {}
+    takes_all = asks_for_all(log, requested)
+    names = other_columns if requested is None or takes_all else map(log.find, requested)
     for name in names:
         column = log.column(name)
-        reason = explain_exclusion(log, name, reward) if requested is None else None
+        reason = explain_exclusion(log, name, reward, takes_all=takes_all) if requested is None or takes_all else None
         if reason is not None:
-            left_out.append(f"{name} ({reason})")
+            left_out[name] = reason
             continue
 
         numbers = encode_column(log, name, column)
         varying = {feature: [part for part in parts.values() if _varies(part)] for feature, parts in numbers.items()}
         varying = {feature: parts for feature, parts in varying.items() if parts}
         if not varying:
-            left_out.append(f"{name} (always the same)")
+            left_out[name] = "always the same"
         for feature, parts in varying.items():
             if requested is None and sum(map(len, columns.values())) + len(parts) > MAX_FEATURES:
-                left_out.append(feature)
+                left_out[feature] = None
             else:
                 columns[feature] = parts
     return columns, left_out
+
+
+def describe_left_out(left_out: Sequence[str], over_limit: Sequence[str]) -> tuple[str | None, list[str]]:
+    """Return a note on all columns that are no features, and the warning of those that exceed `MAX_FEATURES`."""
+    sentences = []
+    warnings = []
+    if over_limit:
+        warnings.append(
+            f"the default context has at most {MAX_FEATURES} features, one for each number or category, and leaves out "
+            f"{_join_columns(over_limit)}. Pass features='all', or list the columns"
+        )
+        sentences.append(f"Warning: {warnings[0]}.")
+    if unsuitable := [column for column in left_out if column not in over_limit]:
+        sentences.append(f"Left out: {_join_columns(unsuitable)}.")
+    return " ".join(sentences) or None, warnings
+
+
+def _join_columns(names: Sequence[str]) -> str:
+    more = [f"{len(names) - _MOST_NAMED:,} more"] if len(names) > _MOST_NAMED else []
+    return join_names([*names[:_MOST_NAMED], *more], "and")
 
 
 def describe_imputation(log: Table, feature_names: Iterable[str]) -> str | None:
@@ -145,15 +177,20 @@ def encode_column(log: Table, name: str, column: pd.Series) -> dict[str, dict[So
     return {name: {Source(name, "word", word): (texts == word).astype(np.float64) for word in words}}
 
 
-def explain_exclusion(log: Table, name: str, reward: FloatArray, *, hashing: bool = False) -> str | None:
-    """Return why a column cannot be a feature, or None. With ``hashing``, any number of categories is allowed."""
+def explain_exclusion(
+    log: Table, name: str, reward: FloatArray, *, hashing: bool = False, takes_all: bool = False
+) -> str | None:
+    """Return why a column cannot be a feature, or None.
+
+    With ``hashing``, any number of categories is allowed. With ``takes_all``, so are lists and missing numbers.
+    """
     column = log.column(name)
     if to_snake_case(name) in OUTCOME | PROPENSITY:
         return "known only afterwards, by its name"
     if column.isna().all():
         return "empty"
     if is_lists(column):
-        return "a list in every row: name it with --features to use its numbers"
+        return None if takes_all else "a list in every row: name it with --features to use its numbers"
     if _leaks_reward(column, reward):
         return "known only afterwards: it changes only with a click"
 
@@ -165,7 +202,7 @@ def explain_exclusion(log: Table, name: str, reward: FloatArray, *, hashing: boo
         return None
 
     missing = int(column.isna().sum())
-    if missing and (has_times or is_number(column)):
+    if missing and (has_times or (is_number(column) and not takes_all)):
         remedy = "" if has_times else ": name it with --features to impute its mean"
         return f"empty in {count(missing, 'row')}{remedy}"
     if has_times:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import NamedTuple
 
-from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.files import asks_for_all, is_file, read_table
 from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.sparse_files import read_events
 from bandits.protocol import IntArray
@@ -46,7 +46,7 @@ def read_hashed_log(
     if not is_file(data):
         raise ValueError(f"encoder='hashing' needs a file or a data frame as data, got '{data}'")
     if (events := read_events(data, digest)) is not None:
-        if features is not None:
+        if features is not None and not asks_for_all(events.table, features):
             raise ValueError(f"encoder='hashing' takes all features of the events in {data}: leave out features")
         contexts = make_sparse_features(data, events.rows)
         has_pools = contexts.context.per_arm
@@ -58,9 +58,13 @@ def read_hashed_log(
     table = read_table(data, digest, decimal)
     roles = find_roles(table, action, reward, propensity)
     left_out = {}
-    if features is None:
+    takes_all = asks_for_all(table, features)
+    if features is None or takes_all:
         rewards = table.numbers(roles[1], "rewards")
-        reasons = {name: explain_exclusion(table, name, rewards, hashing=True) for name in table.others(*roles)}
+        reasons = {
+            name: explain_exclusion(table, name, rewards, hashing=True, takes_all=takes_all)
+            for name in table.others(*roles)
+        }
         left_out = {name: reason for name, reason in reasons.items() if reason}
         features = tuple(name for name in reasons if name not in left_out)
         model_features = None
