@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, get_args
@@ -11,6 +12,7 @@ from typing import Any, get_args
 import numpy as np
 
 from bandits import checks
+from bandits.errors import BanditsError
 from bandits.feedback_graph import FeedbackGraph
 from bandits.interfaces import SupportsAdjacency, supports
 from bandits.io.graphs.read import is_given_graph
@@ -28,12 +30,13 @@ from bandits.simulation.playing.unbatched import check_environment
 from bandits.simulation.specs import Spec
 
 from .._labels import find_arm_labels
-from .._probabilities import store_probabilities
+from .._probabilities import follow_new_graph, is_graph_source
 from ..stochastic._arms import Arms
 from ..stochastic.arms import AnyArms
 from ._adjacency import check_adjacency, has_adjacency_of_round
+from ._declared_graph import store_edge_probability, warn_of_adjacency_lists, warn_of_matrices_in_turn
 from ._feedback_graph import Graphs, build_graphs, get_matrix_rows, has_random_graph, warn_of_unobserved_arms
-from ._given_graph import BuiltIn, resolve
+from ._given_graph import BuiltIn, resolve_with_labels
 from ._layer_names import fit_to_arms, follow_labels, number_listed_arms
 from ._topologies import check_pairs
 
@@ -53,12 +56,25 @@ def build_inner(of: Spec, streams: Streams) -> Environment:
 def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Replace a file, matrix or object by its edges, between the positions of the inner environment's arms."""
     labels = parameters["of"].arm_labels if "of" in parameters else None
+    parameters = follow_new_graph(parameters, "graph", "edge_probability")
+    warn_of_adjacency_lists(parameters, partial(_count_inner_arms, parameters))
     arguments = keep_record(number_listed_arms(parameters, get_record(), labels))
     arguments = _store_edges(arguments)
+    warn_of_matrices_in_turn(parameters)
+
     names = arguments.get("arm_names")
-    if names is None and hasattr(arguments.get("edge_probability"), "columns") and "of" in arguments:
+    n_arms = None
+    probabilities = arguments.get("edge_probability")
+    if names is None and "of" in arguments and (hasattr(probabilities, "columns") or is_graph_source(probabilities)):
         names = find_arm_labels(arguments["of"])
-    return follow_labels(store_probabilities(arguments, "edge_probability", names), labels)
+        n_arms = _count_inner_arms(arguments)
+    return follow_labels(store_edge_probability(arguments, names, n_arms), labels)
+
+
+def _count_inner_arms(parameters: Mapping[str, Any]) -> int | None:
+    with suppress(BanditsError, KeyError):  # the constructor reports a faulty or missing environment
+        return build_inner(parameters["of"], Streams(0, 2)).problem.n_arms
+    return None
 
 
 def _store_edges(arguments: dict[str, Any]) -> dict[str, Any]:
@@ -76,10 +92,13 @@ def _store_edges(arguments: dict[str, Any]) -> dict[str, Any]:
         n_names: float = len(arguments["arm_names"])
     else:
         n_names = math.inf
-    if "of" in arguments and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
+    are_stored = arguments.get("weights") != "probability" and all(_is_stored(graph, n_names) for graph in graphs)
+    if "of" in arguments and not (is_sigma_stored and are_stored):
         return fit_to_arms(arguments, arguments["of"], build_inner(arguments["of"], Streams(0, 2)))
 
-    renamed = [resolve({"graph": graph})["graph"] if isinstance(graph, str) else graph for graph in graphs]
+    renamed = [
+        resolve_with_labels({"graph": graph}).values["graph"] if isinstance(graph, str) else graph for graph in graphs
+    ]
     if graphs is arguments.get("graphs"):
         return arguments | {"graphs": renamed}
     if "graph" in arguments:

@@ -51,7 +51,7 @@ class BernoulliSideObservations(GraphBandit):
 
     Args:
         graph: Feedback graph, in any form that ``gaussian_side_observations`` takes: a name such as "cycle", edges or
-            cliques, an adjacency matrix, a file, or a networkx graph.
+            cliques, a dict of neighbours, an adjacency matrix, a file, or a networkx graph.
         means: Success probability of each arm, as a list or by name. Default: drawn uniformly from [0, 1].
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor the graph implies K.
@@ -60,12 +60,14 @@ class BernoulliSideObservations(GraphBandit):
             for each replication, from the seed of the run.
         self_loops: True: every arm observes itself. False: only the arms for which ``graph`` has a self-loop. Default:
             true. Required for an adjacency matrix in which only some arms have a self-loop.
-        weights: "ignore", to accept a graph with edge weights, which have no meaning here.
+        weights: Meaning of the edge weights, required if ``graph`` is weighted: "probability" (that the edge fires) or
+            "ignore".
         arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
         attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
         edge_probability: Probability that an edge between different arms fires, independently of all others. Or a K x K
-            matrix, dense or sparse, with the probability of each edge of the graph; the row is the arm played. Agents
-            know the probabilities, and see after playing which edges fired. Self-loops always fire.
+            matrix, dense or sparse, with the probability of each edge of the graph; the row is the arm played. Or a
+            weighted graph, in any file that ``graph`` takes. Agents know the probabilities, and see after playing which
+            edges fired. Self-loops always fire.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs on the same arms, which take turns
             round by round. Agents know the graph of a round before they play.
         prior: Draw the means, and a random graph too, for each replication: "uniform", "uniform:0.1,0.9", "beta:2,5" or
@@ -82,7 +84,7 @@ class BernoulliSideObservations(GraphBandit):
     @staticmethod
     def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Replace a graph in any form by its edges."""
-        return resolve(parameters, meanings=("ignore",))
+        return resolve(parameters, meanings=("probability", "ignore"))
 
     def __init__(
         self,
@@ -95,7 +97,7 @@ class BernoulliSideObservations(GraphBandit):
         density: float | None = None,
         draw: Draw = 0,
         self_loops: bool | None = None,
-        weights: Literal["ignore"] | None = None,
+        weights: Literal["probability", "ignore"] | None = None,
         arm_names: Sequence[str] | None = None,
         attachments: int | None = None,
         edge_probability: Probabilities = 1.0,

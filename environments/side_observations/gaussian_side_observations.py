@@ -76,8 +76,8 @@ class GaussianSideObservations(GraphBandit):
             "revealing" (arm 0 observes all), "random" (each other arm with probability ``density``) or
             "barabasi_albert" (random, by preferential attachment). Or lists of arms that observe each other: pairs are
             the edges of an undirected graph, and disjoint lists are cliques. Or a K x K adjacency matrix, whose row is
-            the arm played. Or a networkx graph. Or a file: CSV, SNAP, KONECT, GML, GraphML, GEXF, Pajek or Matrix
-            Market. Nodes may have names or any numbers; the limit is 200,000.
+            the arm played. Or a dict of neighbours, or a networkx graph. Or a file: CSV, SNAP, KONECT, GML, GraphML,
+            GEXF, Pajek or Matrix Market. Nodes may have names or any numbers; the limit is 200,000.
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor a matrix is given.
         density: Probability of each directed edge, for the graph "random".
@@ -86,13 +86,14 @@ class GaussianSideObservations(GraphBandit):
         self_loops: True: every arm observes itself. False: only the arms for which ``graph`` has a self-loop. Default:
             true. Required for an adjacency matrix in which only some arms have a self-loop.
         weights: Meaning of the edge weights, required if ``graph`` is weighted: "sigma" (standard deviations),
-            "precision" (1 / variance) or "ignore". An arm without an explicit self-loop observes itself at the level
-            ``sigma``.
+            "precision" (1 / variance), "probability" (that the edge fires) or "ignore". An arm without an explicit
+            self-loop observes itself at the level ``sigma``.
         arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
         attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
         edge_probability: Probability that an edge between different arms fires, independently of all others. Or a K x K
-            matrix, dense or sparse, with the probability of each edge of the graph; the row is the arm played. Agents
-            know the probabilities, and see after playing which edges fired. Self-loops always fire.
+            matrix, dense or sparse, with the probability of each edge of the graph; the row is the arm played. Or a
+            weighted graph, in any file that ``graph`` takes. Agents know the probabilities, and see after playing which
+            edges fired. Self-loops always fire.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs on the same arms, which take turns
             round by round. Agents know the graph of a round before they play.
         noise_factor: The true standard deviations as a multiple of ``sigma``. Agents are told only ``sigma``.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any, Literal
@@ -60,6 +60,7 @@ class Graph:
             which also says which nodes have no self-loop; else "graph".
         names: Name of each node; None if the source numbers the nodes 0..n-1, too.
         lists_nodes: Whether the source lists all nodes, in an order. Most edge lists lack isolated nodes.
+        source_order: The nodes in the order of the source, which is the order of its matrices in networkx; or None.
     """
 
     n: int
@@ -69,6 +70,7 @@ class Graph:
     form: Literal["edges", "matrix", "graph"]
     names: tuple[str, ...] | None = None
     lists_nodes: bool = True
+    source_order: IntArray | None = None
 
     @property
     def labels(self) -> tuple[str, ...]:
@@ -83,11 +85,19 @@ class Graph:
         """Return an edge as text for messages, with the user's names."""
         return f"({self.labels[i]}, {self.labels[j]})"
 
+    def with_source_order(self, labels: Collection[str]) -> Graph:
+        """Return the graph with the order in which its source lists the nodes, if these are the nodes' labels."""
+        position = {label: k for k, label in enumerate(self.labels)}
+        if position.keys() != set(labels):
+            return self
+        return replace(self, source_order=np.array([position[label] for label in labels], dtype=np.int64))
+
     def reindex(self, labels: Sequence[str]) -> Graph:
         """Return the graph renumbered in the order of ``labels``, which must include all of the graph's labels."""
         position = {label: k for k, label in enumerate(labels)}
         new_index = np.array([position[label] for label in self.labels], dtype=np.int64)
-        return replace(self, n=len(labels), ends=new_index[self.ends], names=to_names(labels))
+        order = None if self.source_order is None else new_index[self.source_order]
+        return replace(self, n=len(labels), ends=new_index[self.ends], names=to_names(labels), source_order=order)
 
 
 def from_labelled_edges(
@@ -114,7 +124,8 @@ def from_labelled_edges(
     position = {label: k for k, label in enumerate(labels)}
     numbers = np.array([position[label] for label in ends], dtype=np.int64).reshape(-1, 2)
     weights = np.array([edge[2] for edge in edges], dtype=np.float64)
-    return Graph(len(labels), numbers, weights, directed, form, to_names(labels), lists_nodes=node_labels is not None)
+    graph = Graph(len(labels), numbers, weights, directed, form, to_names(labels), lists_nodes=node_labels is not None)
+    return graph.with_source_order(distinct) if graph.lists_nodes else graph
 
 
 def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) -> Graph:
