@@ -28,6 +28,7 @@ WORDS = [
     ['say "hi" now', "it's", "x;y"],
     ["f():\n\treturn", "y"],
 ]
+HARD_SEEDS = [1095, 1506]  # a gap in a first row of whole numbers; a tab in most lines of a file with commas
 
 
 def judge(is_equal, causes):
@@ -221,7 +222,7 @@ def try_table(seed, folder):
 
 
 @pytest.mark.parametrize("try_input", [try_graph, try_table])
-@pytest.mark.parametrize("seeds", [range(56), pytest.param(range(56, 2000), marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seeds", [[*range(56), *HARD_SEEDS], pytest.param(range(56, 2000), marks=pytest.mark.slow)])
 def test_input_is_played_as_written_or_the_cause_is_named(tmp_path, try_input, seeds):
     for seed in seeds:
         writer, outcome, said = try_input(seed, tmp_path)
