@@ -82,8 +82,9 @@ class DDUCB(Consensus):
         network = require_field(problem.network, "network")
         reliable = network.reliable
         if accelerated and not reliable:
-            raise UnsupportedProblem("accelerated=True is unstable with loss, budget, away or splits: leave it out")
-        if network.silent or {"budget", "away"} & set(network.faults):
+            faults = " and ".join(network.faults) or "links that fail"
+            raise UnsupportedProblem(f"accelerated=True is unstable with {faults}: leave out accelerated")
+        if network.may_isolate:
             self.remarks.append(
                 "a learner that is cut off counts its rewards as if all peers had contributed, and explores too "
                 "little: consensus_ucb does not"

@@ -78,7 +78,7 @@ def list_spreading_warnings(
     if unreached:
         parts = [f"bandit {m}: learners {_list_names(group, names)} ({cause})" for m, group, cause in unreached]
         return ["some learners may never hear of their best arm, so expect linear regret on " + "; ".join(parts)]
-    if "budget" in network.faults and supports(agent, SupportsStickyArms):
+    if network.is_rationed and supports(agent, SupportsStickyArms):
         return ["a learner that has not heard of its best arm when its budget of messages ends has linear regret"]
     return []
 
