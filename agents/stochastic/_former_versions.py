@@ -11,7 +11,12 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 
 from .._index import Tie
+from .boltzmann import BoltzmannGumbel, Softmax
 from .glr_kl_ucb import GLRKLUCB
+from .gp_ei import GPEI
+from .imed import IMED
+from .thompson_gaussian import ThompsonGaussian
+from .thompson_jeffreys import ThompsonJeffreys
 
 
 @former_version(1, last_release="0.1.0")
@@ -35,3 +40,45 @@ class GLRKLUCBV1(GLRKLUCB):
             problem, streams, changes=changes, delta=delta, exploration=exploration, every=every, restart=restart,
             budget="code", tie=tie,
         )  # fmt: skip  # arguments in rows
+
+
+@former_version(1, last_release="0.11.0")
+class IMEDV1(IMED):
+    """Version 1: the leader is the best of all arms, even if that arm sleeps or is already in the slate."""
+
+    _needs_available_leader = False
+
+
+@former_version(1, last_release="0.11.0")
+class ThompsonGaussianV1(ThompsonGaussian):
+    """Version 1: repeats the lowest arm without a reward until that arm's first reward arrives."""
+
+    _takes_turns = False
+
+
+@former_version(1, last_release="0.11.0")
+class ThompsonJeffreysV1(ThompsonJeffreys):
+    """Version 1: repeats the lowest arm without a reward until that arm's first reward arrives."""
+
+    _takes_turns = False
+
+
+@former_version(1, last_release="0.11.0")
+class BoltzmannGumbelV1(BoltzmannGumbel):
+    """Version 1: repeats the lowest arm without a reward until that arm's first reward arrives."""
+
+    _takes_turns = False
+
+
+@former_version(1, last_release="0.11.0")
+class SoftmaxV1(Softmax):
+    """Version 1: repeats the lowest arm without a reward until that arm's first reward arrives."""
+
+    _takes_turns = False
+
+
+@former_version(1, last_release="0.11.0")
+class GPEIV1(GPEI):
+    """Version 1: improvement is over the best tried arm, even if that arm sleeps or is already in the slate."""
+
+    _needs_available_leader = False

@@ -8,7 +8,7 @@ Plays every arm once, and then the arm with the largest
 with a standard Gumbel variable z for each arm. With one temperature for all arms, arm k is then played with a
 probability in proportion to ``exp(mean[k] / temperature)``: what textbooks call softmax. Softmax never stops exploring,
 so its regret is linear; no temperature that only falls over time is good on every instance [1]. With a temperature for
-each arm the regret is O(K log(T)^2 / gap) [1].
+each arm the regret is O(K log(T)^2 / gap) [1]. While rewards are delayed, the arms without a reward take turns.
 
 References:
     [1] Cesa-Bianchi, Gentile, Lugosi and Neu, "Boltzmann Exploration Done Right", NeurIPS 2017.
@@ -24,16 +24,16 @@ from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 
-from .._index import IndexPolicy
 from .._rewards import noise_scale, warn_of_unknown_scale
+from ._opening import RandomisedIndexPolicy
 
 __all__ = ["BoltzmannGumbel", "Softmax"]
 
 _TEMPERATURE = 0.1  # for means between 0 and 1
 
 
-@register_agent("softmax", source="Sutton and Barto (1998), Sect. 2.3")
-class Softmax(IndexPolicy):
+@register_agent("softmax", source="Sutton and Barto (1998), Sect. 2.3", version=2)
+class Softmax(RandomisedIndexPolicy):
     """Softmax (Boltzmann) exploration: plays arms in proportion to ``exp(mean / temperature)``.
 
     Args:
@@ -53,8 +53,8 @@ class Softmax(IndexPolicy):
         perturb(self.mean, self._width, self._stream.exponentials(t, self.mean.shape[0]), out)
 
 
-@register_agent("boltzmann_gumbel", source="Cesa-Bianchi et al. (2017), Alg. 1")
-class BoltzmannGumbel(IndexPolicy):
+@register_agent("boltzmann_gumbel", source="Cesa-Bianchi et al. (2017), Alg. 1", version=2)
+class BoltzmannGumbel(RandomisedIndexPolicy):
     """Boltzmann-Gumbel exploration: softmax with a temperature for each arm that falls with its pulls.
 
     Args:

@@ -7,7 +7,8 @@ Plays every arm once, and then the arm with the largest sample of its posterior 
     Pareto                as exponential, of log(reward / minimum)
 
 The regret matches the Lai-Robbins bound ([1], Theorem 1; cited from memory). For Bernoulli rewards this algorithm is
-``thompson_beta(a=0.5, b=0.5)``, and for Gaussian rewards ``thompson_gaussian``.
+``thompson_beta(a=0.5, b=0.5)``, and for Gaussian rewards ``thompson_gaussian``. While rewards are delayed, the arms
+without a reward take turns.
 
 References:
     [1] Korda, Kaufmann and Munos, "Thompson Sampling for 1-Dimensional Exponential Family Bandits", NIPS 2013.
@@ -24,14 +25,14 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from .._families import find_family
-from .._index import IndexPolicy
 from .._rewards import build_reward_error
+from ._opening import RandomisedIndexPolicy
 
 __all__ = ["ThompsonJeffreys"]
 
 
-@register_agent("thompson_jeffreys", source="Korda et al. (2013), Alg. 1")
-class ThompsonJeffreys(IndexPolicy):
+@register_agent("thompson_jeffreys", source="Korda et al. (2013), Alg. 1", version=2)
+class ThompsonJeffreys(RandomisedIndexPolicy):
     """Thompson sampling for exponential, gamma, Poisson and Pareto rewards, with the Jeffreys prior."""
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
