@@ -15,6 +15,7 @@ from .boltzmann import BoltzmannGumbel, Softmax
 from .glr_kl_ucb import GLRKLUCB
 from .gp_ei import GPEI
 from .imed import IMED
+from .rb_sda import RBSDA
 from .thompson_gaussian import ThompsonGaussian
 from .thompson_jeffreys import ThompsonJeffreys
 
@@ -82,3 +83,10 @@ class GPEIV1(GPEI):
     """Version 1: improvement is over the best tried arm, even if that arm sleeps or is already in the slate."""
 
     _needs_available_leader = False
+
+
+@former_version(1, last_release="0.11.0")
+class RBSDAV1(RBSDA):
+    """Version 1: repeats the lowest arm without a reward until that arm's first reward arrives."""
+
+    _takes_turns = False

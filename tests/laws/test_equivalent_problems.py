@@ -116,5 +116,6 @@ def test_agent_learns_the_remaining_arms_as_it_learns_them_alone(player):
     assert list_failures(player) == []
 
 
+@pytest.mark.slow
 def test_law_finds_a_leader_that_cannot_be_played():
     assert list_failures(agent("imed", version=1)) == ["sold out", "slate"]
