@@ -16,15 +16,24 @@ class Design:
         most_peers: Largest allowed group of learners who know each other; None for no limit.
         has_common_objective: Whether the bandits differ, but every learner's regret is measured on the average of all
             learners' means, as in a federated bandit.
+        is_coupled: Whether all learners play one environment, in which they may affect each other.
 
     Attributes:
         n_bandits: Number of bandits M.
-        most_peers, has_common_objective: As given.
+        most_peers, has_common_objective, is_coupled: As given.
         rank: Rank of each learner among the learners of its bandit, from 0, shape (N,).
         group_size: Number of learners with the same bandit, including the learner itself, shape (N,).
     """
 
-    def __init__(self, bandit: IntArray, most_peers: int | None = None, has_common_objective: bool = False) -> None:
+    def __init__(
+        self,
+        bandit: IntArray,
+        most_peers: int | None = None,
+        has_common_objective: bool = False,
+        *,
+        is_coupled: bool = False,
+    ) -> None:
+        self.is_coupled = is_coupled
         self.most_peers = most_peers
         self.n_bandits = int(bandit.max()) + 1
         self.has_common_objective = has_common_objective and self.n_bandits > 1

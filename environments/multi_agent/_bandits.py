@@ -19,11 +19,13 @@ class Bandits(ABC):
         bandit: The bandit of each learner, (N,).
         problem: The problem, without the network.
         bound_status: The weakest status among the bounds that `compute_bound` has summed.
+        are_coupled: Whether one environment takes the arms of all learners, and also pays those that sit out a round.
     """
 
     bandit: IntArray
     problem: Problem
     bound_status: BoundStatus = "proved"
+    are_coupled = False
 
     def observe(self, t: int) -> FloatArray | None:
         """Begin round t, and return its contexts."""

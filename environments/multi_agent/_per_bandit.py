@@ -11,8 +11,10 @@ A key is a *path*: a parameter of ``of``, such as "means", or of an environment 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
+from bandits import checks
 from bandits.errors import warn_at_caller
 from bandits.labels.alignment import align
 from bandits.labels.arrays import find_axes, has_dicts, has_labels
@@ -126,3 +128,24 @@ def _find_fixed_order(of: Spec, table: Mapping[str, Any]) -> dict[str, Labels]:
 def _merge_labels(record: Record) -> dict[str, Labels]:
     """Return the labels of aligned parameters by axis alone."""
     return {axis: tuple(labels) for by_axis in record.values() for axis, labels in by_axis.items()}
+
+
+def specify_bandits(
+    of: Spec, n_bandits: int | None, per_bandit: Mapping[str, Sequence[Any]] | None, assignment: Sequence[int] | None
+) -> list[Spec]:
+    """Return the specification of each bandit."""
+    if not per_bandit:
+        if n_bandits is None:
+            n_bandits = max(assignment or [0]) + 1
+        return [of] * checks.at_least("n_bandits", n_bandits, 1)
+
+    for name, values in per_bandit.items():
+        n_bandits = checks.implied("n_bandits", n_bandits, len(values), f"per_bandit['{name}']")
+        if any(isinstance(value, str) and Path(value).is_file() for value in values):
+            raise ValueError(f"per_bandit['{name}'] names a file, whose content the run would not store: give numbers")
+
+    rows = zip(*per_bandit.values(), strict=True)
+    specs = [of.with_parameters(**dict(zip(per_bandit, row, strict=True))) for row in rows]
+    if any(spec.arrivals != of.arrivals for spec in specs):
+        raise ValueError("per_bandit sets delays, which are the same for all bandits: give them to multi_agent")
+    return specs

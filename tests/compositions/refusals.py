@@ -49,7 +49,10 @@ LAYERS = {
 # Refusals in other words
 REASONS = {
     "a structure goes inside the learners": lambda case: case.structure and case.is_team,
-    "multi_agent does not support multi-agent bandits": lambda case: case.learners and case.is_team,
+    "share one environment, so there is only one bandit": lambda case: case.is_team and case.two_bandits,
+    "its step needs an arm of every learner in every round": lambda case: case.is_team and case.plays_some_rounds,
+    "n_learners of the environment": lambda case: case.is_team and case.learners == "one",
+    "the environment takes all their arms at once": lambda case: case.is_team and case.wrapper == "centralised",
     "learner must be a single-learner agent": lambda case: case.wrapper and case.agent == "learner",
     "is a multi-agent algorithm": lambda case: case.wrapper == "each_observation" and case.agent == "learner",
     "can sit out a round only if the environment declares allows_idle": lambda case: (

@@ -64,6 +64,18 @@ def test_changing_graphs_and_several_exchanges_have_the_same_log(twin, drawn_net
     assert judge(complete(case), tmp_path) == ("right", set())
 
 
+@pytest.mark.parametrize(
+    "features",
+    [
+        {"action": "team", "messages": "late", "extra": "pair", "environment_log": "own columns", "idles": True},
+        {"action": "team with own contexts", "context": "by_arm", "messages": "server", "sleeping": True},
+        {"action": "team with one regret", "learners": "all", "delay": 2, "costs": "number"},
+    ],
+)
+def test_coupled_learners_on_a_network_keep_the_laws(features, tmp_path):
+    assert judge(complete(Case(**features)), tmp_path) == ("right", set())
+
+
 # --- The generator knows all that the engine offers
 
 
