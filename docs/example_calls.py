@@ -89,7 +89,8 @@ BY_AGENT: dict[str, Study] = split_names(
         "mc_top_m musical_chairs sic_mmab": BY_ENVIRONMENT["channels"],
         "dis_linucb": BY_ENVIRONMENT["multi_agent"],
         "club sclub": Study("multi_agent", "club linucb", 1000, 10, {"n_bandits": 2, "arrival": "random"}),
-        "broadcast_ucb consensus_thompson consensus_ucb dducb gosine gosine_async gossip_ucb": replace(
+        "broadcast_thompson broadcast_ucb": replace(BY_FOLDER["multi_agent"], parameters={"n_bandits": 1}),
+        "consensus_thompson consensus_ucb dducb gosine gosine_async gossip_ucb": replace(
             BY_FOLDER["multi_agent"], parameters={"n_bandits": 1}
         ),
         "chawla_context_aware gosine_context_aware": replace(BY_FOLDER["multi_agent"], parameters={"peers": 3}),

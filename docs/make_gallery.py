@@ -115,6 +115,7 @@ SECTIONS = {
         Card("Personalisation", "Clients mix their own and a common objective.", "examples/personalised_federated.py"),
         Card("Clusters of users", "A recommender pools similar users.", "examples/user_clusters.py"),
         Card("Matching market", "Players compete for arms that rank them.", "examples/matching_market.py"),
+        Card("A corrupted team", "An adversary has one budget for all learners.", "examples/corrupted_team.py"),
     ],
     "Contextual bandits": [
         Card("Non-linear rewards", "Four agents on wheel bandits and tables.", "contextual.md", "contextual.svg"),

@@ -80,7 +80,7 @@ class Sleeping(Nearby):
         (
             environment("multi_agent", of=f"bernoulli(means={MEANS})", n_learners=2, arrival="random"),
             "gosine",
-            {"centralised"},
+            {"broadcast_thompson", "centralised"},
         ),
         (
             environment("bernoulli_side_observations", means=MEANS, graphs=["cycle", "revealing"], self_loops=False),

@@ -11,7 +11,7 @@ from ...numerics.streams import Streams
 from ...protocol import Environment
 from ...text.recommendations import check_recommendations
 from ..cell import Cell
-from ..specs import agent
+from ..declaring.conversion import as_spec
 
 
 def explain_refusal(cell: Cell, environment: Environment, refusal: BaseException) -> str:
@@ -26,9 +26,9 @@ def explain_refusal(cell: Cell, environment: Environment, refusal: BaseException
 
 
 def can_play(cell: Cell, environment: Environment, name: str) -> bool:
-    """Return whether the agent of this name can take the place of a cell's agent."""
+    """Return whether the agent of this name, which may have parameters, can take the place of a cell's agent."""
     with warnings.catch_warnings(action="ignore"):
-        return _find_error(replace(cell, agent=agent(name)), environment) is None
+        return _find_error(replace(cell, agent=as_spec("agent", name)), environment) is None
 
 
 def _find_error(cell: Cell, environment: Environment) -> Exception | None:

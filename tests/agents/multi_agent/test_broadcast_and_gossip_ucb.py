@@ -1,4 +1,4 @@
-"""`broadcast_ucb` and `gossip_ucb` against slow, obvious loops."""
+"""The broadcast agents and `gossip_ucb` against slow, obvious loops."""
 
 from __future__ import annotations
 
@@ -34,9 +34,20 @@ class Shelf:
         return self.means, self.rng.normal(self.means, self.problem.noise_sd)
 
 
-def declare_shelves(**options):
+class RatedShelf(Shelf):
+    """Ratings of 1 to 5 stars."""
+
+    def __init__(self, rng, *, missing=0):
+        super().__init__(rng, missing=missing)
+        self.problem = self.problem.replace(noise_sd=None, reward_range=(1.0, 5.0))
+
+    def outcomes(self):
+        return 1 + 4 * self.means, 1 + self.rng.binomial(4, self.means)
+
+
+def declare_shelves(shelf=Shelf, **options):
     options.setdefault("per_bandit", {"missing": [0, 1, 2, 0]})
-    return environment("multi_agent", of=environment(Shelf), network=LINKS, **options)
+    return environment("multi_agent", of=environment(shelf), network=LINKS, **options)
 
 
 def play_rounds(spec, player):
@@ -83,6 +94,37 @@ def test_broadcast_ucb_matches_a_slow_loop(loss, message_delay, delay):
     assert team.network.bits[:, 1].tolist() == [(2 + 64) * n for n in n_messages]
 
 
+@pytest.mark.parametrize("shelf", [Shelf, RatedShelf])
+def test_broadcast_thompson_matches_a_slow_loop(shelf):
+    joins = [1, 1, 1, 15]
+    spec = declare_shelves(shelf, activity=[0.9, 0.4, 1.0, 0.7], joins=joins, loss=0.3, message_delay=1, delay=3)
+    _, rounds = play_rounds(spec, agent("broadcast_thompson"))
+
+    streams = Streams(3, 2)
+    samples = []  # round of arrival, learner, arm and reward
+    for t, (arms, rewards) in enumerate(rounds, start=1):
+        pulls, sums = np.zeros((2, 4, 4))
+        for _, i, arm, reward in (sample for sample in samples if sample[0] < t):
+            pulls[i, arm] += 1
+            sums[i, arm] += reward if shelf is Shelf else (reward - 1) / 4
+
+        if shelf is Shelf:
+            weight = np.maximum(pulls, 1e-6)
+            noise = streams.agent.normals(t, 16)[:, 1].reshape(4, 4)
+            draws = np.where(pulls > 0, sums / weight + [0.3, 0.2, 0.4, 0.1] * noise / weight**0.5, 1e3 + noise)
+        else:
+            a, b = (np.tile(1 + counts.reshape(16, 1), 2) for counts in (sums, pulls - sums))
+            draws = streams.agent.betas(t, a, b)[:, 1].reshape(4, 4)
+        draws[range(4), [0, 1, 2, 0]] = -np.inf
+
+        for i in (i for i in range(4) if arms[i] >= 0):
+            assert arms[i] == draws[i].argmax()
+            samples.append((t + 3, i, arms[i], rewards[i]))
+            for j in NEIGHBOURS[i]:
+                if joins[j] <= t + 3 and streams.network.uniforms(t + 3, 32)[(4 + j) * 4 + i, 1] >= 0.3:
+                    samples.append((t + 4, j, arms[i], rewards[i]))
+
+
 def test_broadcast_ucb_without_messages_is_independent_ucb1():
     arms = environment("gaussian", means=[0.0, 10.0, 4.0], sd=1e-3)
     team = environment("multi_agent", of=arms, n_learners=3, activity=0.6, loss=1.0)
@@ -102,16 +144,49 @@ def test_click_costs_one_bit():
 
 
 @pytest.mark.filterwarnings("error")
-def test_broadcast_ucb_has_a_note_only_if_neighbours_differ_in_their_means():
-    simulate(declare_shelves(), "broadcast_ucb", horizon=5, replications=2)
+@pytest.mark.parametrize("name", ["broadcast_ucb", "broadcast_thompson"])
+def test_broadcast_has_a_note_only_if_neighbours_differ_in_their_means(name):
+    simulate(declare_shelves(), name, horizon=5, replications=2)
     with pytest.warns(AssumptionWarning, match="that neighbours have the same means"):
         unequal = declare_shelves(per_bandit={"first": [0.8, 0.8, 0.8, 0.1]})
-        simulate(unequal, "broadcast_ucb", horizon=5, replications=2)
+        simulate(unequal, name, horizon=5, replications=2)
 
 
 def test_refusal_of_own_arms_names_agents_that_cooperate():
-    with pytest.raises(UnsupportedProblem, match="arms: use broadcast_ucb or centralised"):
+    with pytest.raises(UnsupportedProblem, match="arms: use broadcast_thompson or centralised"):
         simulate(declare_shelves(), "sharing_ucb", horizon=5)
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ({"activity": 0.7}, "use centralised(learner=linucb_auto), or a single-learner agent that reads contexts"),
+        ({"arrival": "cyclic"}, "use dis_linucb, club or centralised(learner=linucb_auto),"),
+        ({"delay": 2}, "use dis_linucb or club;"),
+    ],
+)
+def test_contextual_team_is_sent_to_agents_that_read_contexts(options, advice):
+    team = environment("multi_agent", of="linear(n_arms=6, n_features=2)", n_learners=2, **options)
+
+    with pytest.raises(UnsupportedProblem) as refusal:
+        simulate(team, "isolated_ucb", horizon=5)
+
+    assert advice in str(refusal.value)
+
+
+@pytest.mark.parametrize(
+    ("options", "has_note"),
+    [
+        ({"activity": [1.0] * 4 + [0.2] * 4, "joins": 2}, True),
+        ({"joins": [1] * 7 + [4]}, True),
+        ({"activity": 0.3, "joins": 2}, False),
+        ({"network": "ring"}, False),
+    ],
+)
+def test_centralised_has_a_note_if_the_bandits_of_a_federation_are_played_unequally(options, has_note):
+    log = simulate(FEDERATION.with_parameters(**options), "centralised", horizon=5, replications=2)
+
+    assert ("weights learners by their plays" in str(log.cells[0].assumptions)) == has_note
 
 
 def test_gossip_ucb_matches_a_slow_loop():

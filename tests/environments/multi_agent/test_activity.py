@@ -170,7 +170,7 @@ def test_bad_activity_is_refused(options, message):
 
 
 def test_refusal_names_agents_that_cooperate():
-    with pytest.raises(UnsupportedProblem, match="some are inactive: use broadcast_ucb or centralised"):
+    with pytest.raises(UnsupportedProblem, match="some are inactive: use broadcast_thompson or centralised"):
         play(TEAM, "sharing_ucb")
 
 

@@ -122,6 +122,10 @@ def _has_moderate_rewards(facts: InstanceFacts) -> bool:
     return facts.spread <= _LARGE_SPREAD
 
 
+def _has_no_contexts(facts: InstanceFacts) -> bool:
+    return facts.problem.context is None
+
+
 def _count_limited_observations(agent: Spec, facts: InstanceFacts) -> float:
     """Return how many observations a kernel agent with the default limit can get, alone or inside this wrapper."""
     problem = facts.problem
@@ -172,7 +176,8 @@ TABLE = (
     Row(rules.POOL_OF_ITEMS, "ask_neighbours gp_cdpp"),
     Row(rules.NO_COLLISIONS, ALL_LEARNERS, "mc_top_m", _plays_apart),
     Row(rules.EQUAL_PLAYS, "consensus_thompson consensus_ucb dducb", "gossip_ucb"),
-    Row(rules.EQUAL_MEANS, "broadcast_ucb"),
+    Row(rules.EQUAL_ACTIVITY, "centralised"),
+    Row(rules.EQUAL_MEANS, "broadcast_thompson broadcast_ucb"),
     Row(rules.OWN_OBJECTIVE, ALL_LEARNERS, None, _pools_objective),
     # the level of the rewards
     Row(rules.UNIT_MEANS, "exp3_set exp3_g", "ucb_n"),
@@ -224,7 +229,7 @@ TABLE = (
     Row(rules.MANY_EPISODES, "ucbvi", "ucbvi_practical", _sets("c")),
     Row(rules.OPTIMISTIC_START, "club sclub dis_linucb", _SMALL_RIDGE, _sets("ridge", "alpha")),
     Row(rules.OPTIMISTIC_START, "kernel_ucb", None, _sets("alpha")),
-    Row(rules.ONE_BANDIT, "gosine gosine_async", "sharing_ucb"),
+    Row(rules.ONE_BANDIT, "gosine gosine_async", "sharing_ucb", does_remedy_help=_has_no_contexts),
     Row(rules.UNIQUE_OBSERVERS, "exp3_g"),
     Row(rules.UNSORTED_ARMS, "cucb dueling_elimination epsilon_greedy_linear", RANDOM_ORDER),
     Row(rules.UNSORTED_ARMS, "escb"),
