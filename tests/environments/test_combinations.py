@@ -59,7 +59,8 @@ def add_graph(inner, **parameters):
 
 
 def add_learners(inner, **parameters):
-    return environment("multi_agent", of=inner, n_learners=4, **parameters)
+    n_learners = None if getattr(inner, "name", inner) == "channels" else 4  # channels have their own players
+    return environment("multi_agent", of=inner, n_learners=n_learners, **parameters)
 
 
 LAYERS = {
