@@ -50,7 +50,8 @@ class CoupledLearners(InnerBandits):
         self.problem = self._environment.problem
 
     def observe(self, t: int) -> FloatArray | None:
-        return self._environment.observe(t)
+        context: FloatArray | None = self._environment.observe(t)
+        return context
 
     def step(self, t: int, action: IntArray) -> Feedback:
         return self._play(0, t, action)
@@ -70,4 +71,4 @@ class CoupledLearners(InnerBandits):
         """Return None: the environment's own bound may assume that learners cannot communicate."""
 
     def collect_columns(self, t: int) -> dict[str, NDArray[Any]]:
-        return self._environment.log(t) if supports(self._environment, SupportsLogColumns) else {}
+        return dict(self._environment.log(t)) if supports(self._environment, SupportsLogColumns) else {}

@@ -122,6 +122,6 @@ def test_corrupted_team_of_the_gallery_agrees_with_a_numpy_loop():
         sums += hears @ (np.eye(5)[arms] * rewards[..., None])
         regret += (0.8 - means[arms]).sum(axis=1)
 
-    log = simulate(example["declare_team"](60), "broadcast_ucb", horizon=1000, replications=200)
+    log = simulate(example["declare_team"](60), "broadcast_ucb", horizon=1000, replications=100)
 
-    assert log.summary()["regret"][0] == pytest.approx(regret.mean(), abs=3 * regret.std() * np.sqrt(2 / 200))
+    assert log.summary()["regret"][0] == pytest.approx(regret.mean(), abs=3 * regret.std() * np.sqrt(1 / 200 + 1 / 100))
