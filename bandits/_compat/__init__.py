@@ -3,6 +3,9 @@
 `moves` maps old import paths to today's modules. `tables` lists renamed names, arguments and attributes, which an
 import hook adds to a module as it is loaded; the modules themselves know nothing of them. The other files hold
 adapters for changed signatures, and are imported only when a program uses one.
+
+The hook wraps each function with a renamed argument, such as the loop's ``play``, whose ``at_checkpoint`` was released
+as ``told``. Tracebacks therefore show one frame of this package above such a function.
 """
 
 from __future__ import annotations

@@ -16,7 +16,7 @@ from agent_rules import (
 )
 
 from bandits import agent, environment, register_agent
-from bandits.simulation import job as jobs
+from bandits.simulation.cells import probing
 
 
 class Follower:
@@ -134,7 +134,7 @@ BROKEN_IN_CONTEXT = [
 @pytest.fixture
 def no_probe(monkeypatch):
     """Disable the engine's own probe, which would find the fault before the check does."""
-    monkeypatch.setattr(jobs, "probe", lambda *_: None)
+    monkeypatch.setattr(probing, "probe", lambda *_: None)
 
 
 @pytest.mark.parametrize(("broken", "check"), BROKEN, ids=lambda x: x.__name__)

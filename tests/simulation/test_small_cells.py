@@ -10,7 +10,7 @@ import pytest
 from bandits import Experiment, agent, environment, simulate
 from bandits.errors import PlayError
 from bandits.scheduler.settings import Settings
-from bandits.simulation import job
+from bandits.simulation.cells import probing
 from bandits.simulation.declaring import classes
 
 
@@ -38,7 +38,7 @@ class Turns:
 
 def test_agent_is_probed_on_three_instances_of_each_kind_of_problem(monkeypatch):
     probed = []
-    monkeypatch.setattr(job, "probe", lambda play, replications, n_arms, *others: probed.append(n_arms))
+    monkeypatch.setattr(probing, "probe", lambda play, replications, n_arms, *others: probed.append(n_arms))
 
     simulate([*make_bernoulli_specs(6), *make_bernoulli_specs(2, n_arms=4)], Turns, horizon=11, replications=2)
 

@@ -14,7 +14,7 @@ from bandits.agents import inverse_gap_weights
 from bandits.agents.contextual import bootstrapped_linear, logistic_thompson
 from bandits.errors import BadParameter, PlayError, UnsupportedProblem
 from bandits.numerics.kernels import HUGE
-from bandits.simulation import job as jobs
+from bandits.simulation.cells import probing
 
 ARM_FEATURES = environment("linear", n_arms=20, n_features=2, sd=0.1)
 SHARED_CONTEXT = environment("linear", n_arms=4, n_features=3, shared=True)
@@ -441,7 +441,7 @@ def test_context_that_cannot_be_read_stops_the_run(change, message, name):
 
 def test_nan_between_checkpoints_is_noticed_by_the_agent(monkeypatch):
     register_environment("broken")(type("Mine", (Broken,), {"change": staticmethod(lambda x: x * np.nan)}))
-    monkeypatch.setattr(jobs, "probe", lambda *_: None)  # which would notice it first
+    monkeypatch.setattr(probing, "probe", lambda *_: None)  # which would notice it first
 
     with pytest.raises(PlayError, match=r"round 4: FloatingPointError.*NaN"):
         simulate(environment("broken"), agent("linucb"), horizon=20, replications=4, checkpoints=1)

@@ -17,7 +17,7 @@ from bandits import (
     simulate,
 )
 from bandits.errors import BadParameter, PlayError, location_in, with_location
-from bandits.simulation import job as jobs
+from bandits.simulation.cells import probing
 from bandits.simulation.checking import probe
 
 ARMS = environment("gaussian", means=[0.5, 0.3, 0.0, 0.4])
@@ -318,14 +318,14 @@ def test_error_location_names_a_notebook_cell():
 
 
 def test_built_in_agent_is_not_probed(monkeypatch):
-    monkeypatch.setattr(jobs, "probe", lambda *_: pytest.fail("probed"))
+    monkeypatch.setattr(probing, "probe", lambda *_: pytest.fail("probed"))
     simulate(ARMS, agent("ucb1"), horizon=20, replications=5)
 
 
 def test_agent_is_probed_once_per_definition(monkeypatch):
     probed = []
-    original_probe = jobs.probe
-    monkeypatch.setattr(jobs, "probe", lambda *arguments: (probed.append(1), original_probe(*arguments)))
+    original_probe = probing.probe
+    monkeypatch.setattr(probing, "probe", lambda *arguments: (probed.append(1), original_probe(*arguments)))
 
     for _ in range(2):
         simulate_curve(CorrectUCB, horizon=21)
