@@ -45,7 +45,7 @@ class RoundValidator:
             self._action_shape = (problem.n_places, size)
             self._lowest_arm = -1  # an empty position
 
-        self._context_shape = _compute_context_shape(problem, size)
+        self._context_shape = compute_context_shape(problem, size)
         is_sparse = problem.context is not None and problem.context.sparse
         self._context_dtype = ENTRY if is_sparse else _FLOAT
         self._costs_shape = None
@@ -166,7 +166,7 @@ def _find_repeated_arm(action: IntArray) -> int:
     return -1
 
 
-def _compute_context_shape(problem: Problem, size: int) -> tuple[int, ...] | None:
+def compute_context_shape(problem: Problem, size: int) -> tuple[int, ...] | None:
     """Return the shape of a context: (d, K, B), (d, B), or (m, B) if sparse; None without contexts."""
     if problem.context is None:
         return None

@@ -1,0 +1,142 @@
+"""The fast paths of inactive and arriving learners give the bits of one Python call for each play."""
+
+import pickle
+
+import numpy as np
+import pytest
+
+from bandits import Feedback, Problem, Streams, agent, environment, index_policy
+from bandits.agents.stochastic.ucb1 import UCB1
+from bandits.fast_paths import allow_fast_paths
+from bandits.simulation.cell import Cell
+from bandits.simulation.job import SimulationJob
+from bandits.simulation.wrappers.arriving_copies import _Copy
+
+COINS = environment("bernoulli", means=[0.3, 0.6, 0.55, 0.1, 0.5])
+NOISY = environment("gaussian", means=[0.3, -0.6, 0.5], sd=[0.4, 2.0, 0.7])
+PER_ARM = environment("linear", n_arms=4, n_features=3)
+ACTIVE = {"activity": [0.9, 0.3, 0.7], "joins": [1, 1, 40]}
+ARRIVING = {"arrival": "random"}
+CHECKPOINTS = (1, 33, 100, 300)
+
+
+def make_team(of=COINS, options=ACTIVE):
+    return environment("multi_agent", of=of, n_learners=3, **options)
+
+
+@pytest.fixture
+def compare_paths(monkeypatch):
+    """Assert that both paths give the same log; return the share of the calls that the fast one leaves to Python."""
+    calls = []
+    call = _Copy.call
+    monkeypatch.setattr(_Copy, "call", lambda *arguments: calls.append(1) or call(*arguments))
+    monkeypatch.setattr(SimulationJob, "_probe", lambda job: None)
+
+    def compare(world, player):
+        cell = Cell(world, player, 3, CHECKPOINTS, 20, ("pulls", "learners"))
+        calls.clear()
+        plain = SimulationJob(cell, batch=2, compiled=False).rows(5, 4)
+        n_plain = len(calls)
+        assert SimulationJob(cell, batch=4, compiled=True).rows(5, 4).equals(plain)
+        return len(calls) / n_plain - 1
+
+    return compare
+
+
+def own_ucb(mean, pulls, t, horizon):
+    return mean + np.sqrt(np.log(t + horizon) / pulls)
+
+
+class Shop:
+    def __init__(self, rng, *, lacks=0):
+        self.rng = rng
+        self.means = np.array([0.8, 0.6, 0.5, 0.3, 0.2])
+        shift = rng.integers(5)
+        self.problem = Problem(n_arms=5, reward_range=(0, 1), absent=lambda t: self.mark(lacks, (shift + t // 7) % 5))
+
+    def mark(self, first, second):
+        return (np.arange(5) == first) | (np.arange(5) == second)
+
+    def outcomes(self):
+        return self.means, self.rng.random(5) < self.means
+
+
+class Contrary(UCB1):
+    def update(self, t, action, feedback):
+        super().update(t, action, Feedback(1.0 - feedback.reward, feedback.regret))
+
+
+class Prejudiced(UCB1):
+    def __init__(self, problem, streams):
+        super().__init__(problem, streams)
+        self.reward_sum += streams.agent.uniforms(0, problem.n_arms)
+
+
+@pytest.mark.parametrize("options", [ACTIVE, ARRIVING], ids=["active", "arriving"])
+@pytest.mark.parametrize("delay", [{}, {"delay": 7}, {"delay": [0, 2, 9], "missing": 0.2, "batch_every": 3}], ids=str)
+def test_copies_leave_python_also_with_delays(options, delay, compare_paths):
+    assert compare_paths(make_team(NOISY, options | delay), agent("ucb1", c=0.7)) == 0
+    assert compare_paths(make_team(COINS, options | delay), agent("thompson_beta", a=2.0)) < 0.3
+
+
+@pytest.mark.parametrize("options", [ACTIVE, pytest.param(ARRIVING, marks=pytest.mark.slow)])
+def test_learners_keep_their_own_arms(options, compare_paths):
+    shops = make_team(environment(Shop), options | {"per_bandit": {"lacks": [0, 1, 3]}})
+    assert compare_paths(shops, agent("ucb1", c=0.7)) == 0
+    assert compare_paths(shops, agent("imed")) == 1
+
+
+@pytest.mark.parametrize("learner", ["ucb1", "imed"])
+def test_centralised_copies_play_in_turn(learner, compare_paths):
+    team = make_team(environment("bernoulli", prior="uniform", n_arms=4), ACTIVE | {"assignment": [1, 0, 1]})
+    assert compare_paths(team, agent("centralised", learner=learner)) < 0.2
+
+
+def test_formula_has_the_round_and_horizon_of_its_learner(compare_paths):
+    assert compare_paths(make_team().late(delay=3), agent(index_policy(own_ucb))) < 0.3
+
+
+def test_overridden_methods_and_random_ties_play_in_python(compare_paths, monkeypatch):
+    assert compare_paths(make_team(), agent(Contrary)) == 1
+    assert compare_paths(make_team(), agent("ucb1", tie="random")) == 1
+
+    monkeypatch.setattr(UCB1, "index", lambda self, t, out: np.negative(self.mean, out=out))
+    assert compare_paths(make_team(), agent("ucb1")) == 1
+
+
+def test_subclass_with_a_constructor_keeps_its_random_numbers(compare_paths):
+    """Under a delay, some copies are captured with unplayed arms, which makes their tables longer."""
+    assert 0 < compare_paths(make_team().late(delay=5), agent(Prejudiced)) < 0.2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [ACTIVE, ARRIVING], ids=["active", "arriving"])
+@pytest.mark.parametrize("name", ["linucb", "lin_ts", "linucb_auto", "stacked_ucb", "hashed_ucb", "kl_ucb"])
+def test_copies_read_their_own_contexts(name, options, compare_paths):
+    """`stacked_ucb` and `hashed_ucb` replace their arrays now and then, and are captured again."""
+    assert compare_paths(make_team(PER_ARM, options), agent(name)) < 0.8
+
+
+@pytest.mark.slow
+def test_delayed_contexts_play_in_python(compare_paths):
+    assert compare_paths(make_team(PER_ARM).late(delay=3), agent("linucb")) == 1
+
+
+@pytest.mark.parametrize(("name", "of"), [("ucb1", COINS), ("imed", COINS), ("linucb", PER_ARM)])
+def test_pickled_copies_play_on_alike(name, of):
+    def list_actions(is_fast):
+        cell = Cell(make_team(of), agent(name), 3, CHECKPOINTS, 2)
+        world = cell.build_environment(Streams(3, 2))
+        with allow_fast_paths(is_fast):
+            player = cell.build_agent(world, Streams(3, 2))
+
+        actions = []
+        for t in range(1, 200):
+            action = player.act(t, world.observe(t))
+            if is_fast and t % 70 == 0:
+                player = pickle.loads(pickle.dumps(player))
+            player.update(t, action, world.step(t, action))
+            actions.append(action.tolist())
+        return actions
+
+    assert list_actions(is_fast=True) == list_actions(is_fast=False)
