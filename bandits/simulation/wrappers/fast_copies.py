@@ -160,9 +160,9 @@ class _StackedTables:
 
     def __init__(self, n_slots: int) -> None:
         self.tables: dict[int, CallTable] = {}
-        self.rows = np.zeros((n_slots, 0, 0), dtype=np.int64)
+        self.rows: IntArray = np.zeros((n_slots, 0, 0), dtype=np.int64)
         self.n_rows = np.zeros(n_slots, dtype=np.int64)
-        self.words = np.zeros((n_slots, 0), dtype=np.int64)
+        self.words: IntArray = np.zeros((n_slots, 0), dtype=np.int64)
 
     def store(self, slot: int, table: CallTable) -> None:
         """Add or replace the table of a slot."""
