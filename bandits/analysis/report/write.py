@@ -16,6 +16,7 @@ from ..results.cells import by_environment, expand_instances
 from ..results.families import families
 from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
+from ..results.trials.task_table import has_column_per_task
 from .charts import MOST_AGENTS, select_best_agents
 from .page import build_page
 from .sweeps import list_report_axes, select_for_sweep
@@ -32,7 +33,8 @@ def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool
     one, as by `bandits.load`; the joint report goes into the first run's subfolder ``together``.
 
     Raises:
-        UsageError: Several runs were given, and they are neural, or differ in their rounds but are no sweep of T.
+        UsageError: Several runs were given, and they are neural with one data set, or differ in their rounds but are
+            no sweep of T.
         DamagedPart: A log file is damaged, and damaged files are not skipped.
         RunFolderError: There is no such run.
         StoreError: The run folder cannot be written to.
@@ -47,7 +49,7 @@ def write_log_report(opened: Log | NeuralLog, place: str | Path | Sequence[str |
     """
     folder, *others = opened.folders
     if isinstance(opened, NeuralLog):
-        if others:
+        if others and not has_column_per_task(opened):
             raise UsageError(f"{place} matches {len(opened.folders)} neural runs: write a report of each")
         if over != "auto":
             raise UsageError("--over does not work with neural runs")

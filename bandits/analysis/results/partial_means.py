@@ -24,6 +24,8 @@ def find_partial_means(log: Records) -> dict[str, str]:
         for cell in cells:
             if 0 < len(finished.get(cell.key, ())) < n_instances:
                 partial[cell.key] = f"{len(finished[cell.key])} of {count(n_instances, 'instance')}"
+            elif shortfall := cell.describe_shortfall():
+                partial[cell.key] = shortfall
             elif cell.key in failures:
                 parts = expand_instances([cell])
                 n_declared = sum(part.replications for part in parts)

@@ -12,6 +12,7 @@ import pyarrow.compute as pc
 from ....errors import BadParameter, NotLogged, did_you_mean
 from ...statistics.comparison import LARGER_IS_BETTER, Comparison, compare_samples
 from ...statistics.intervals import Method
+from .data_names import SUBSET_MARK
 from .records import TrialRecords
 from .variants import Variant, find_references, flatten_parameters
 
@@ -267,6 +268,8 @@ def find_primary_metric(log: TrialRecords, variants: Sequence[Variant]) -> tuple
 
 def direction(metric: str, variants: Sequence[Variant]) -> str | None:
     """Return whether "larger" or "smaller" is better; None if the metric's direction is unknown."""
+    if any(variant.first.data_parameter for variant in variants):
+        metric = metric.partition(SUBSET_MARK)[0]
     if any(metric in variant.first.larger_is_better for variant in variants):
         return "larger"
     if any(metric in variant.first.smaller_is_better for variant in variants):
