@@ -108,6 +108,7 @@ class TuningEntry(TypedDict):
     validation_data: NotRequired[bool]  # whether the trials were evaluated on their validation part
     shares_items: NotRequired[bool]  # whether trials were tuned on the images or texts of the results
     agents: list[ChoiceEntry]
+    failures: NotRequired[list[FailureEntry]]  # the trials that are not played, because all their settings failed
 
 
 class SearchEntry(TypedDict, total=False):

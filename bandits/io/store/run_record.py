@@ -193,6 +193,11 @@ class RunRecord:
         return list(dict.fromkeys([*former, *self.differences]))
 
     @property
+    def tuning_failures(self) -> list[FailureEntry]:
+        """The trials for which the tuning has found no setting that works."""
+        return self.agent_tuning.get("failures", []) if self.agent_tuning else []
+
+    @property
     def is_neural(self) -> bool:
         """Whether the cells are trials, and not agents on environments. Every search is neural in this sense."""
         return self.declaration.get("kind") == "neural"
