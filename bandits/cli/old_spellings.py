@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from typer.core import TyperCommand
+from .repeated_options import CheckedCommand
 
 OLD_FLAGS = {  # (command, old flag) -> (current flag, prefix for the value)
     ("run", "--only"): ("--agents", ""),
@@ -21,7 +21,7 @@ OLD_FLAGS = {  # (command, old flag) -> (current flag, prefix for the value)
 }
 
 
-class Command(TyperCommand):
+class Command(CheckedCommand):
     """A command that takes `OLD_FLAGS`, too."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:

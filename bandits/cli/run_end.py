@@ -51,6 +51,8 @@ def conclude_run(
         remedy = f"the same command, with --out {shell_quote(finished.tunes)}"
         remark("no setting is chosen yet: the tuning has not ended well")
         display = replace(display, report=False)
+    elif record.tuning_failures:  # `bandits resume` does not tune
+        remedy = f"the command that began the run, with --out {shell_quote(finished.place)}"
     remedy = remedy or f"bandits resume {shell_quote(finished.place)}{sequential_flag}"
 
     if finished.lost is not None:
@@ -132,6 +134,9 @@ def _note_outdated_figures(run_path: str) -> None:
 def _print_tables(path: str) -> None:
     """Print the summary of a run, with the claim of a neural run and the verdicts of sequential stopping."""
     from ..analysis.results.log import Log, load
+    from ..analysis.results.trials.claims import group_by_task
+    from ..analysis.results.trials.summaries import rank_metrics
+    from ..analysis.results.trials.task_table import has_column_per_task
     from .neural_compare import print_claim
     from .tables import print_comparisons, print_summary, print_verdicts
 
@@ -143,9 +148,15 @@ def _print_tables(path: str) -> None:
             print_claim(log, comparisons)
     print_summary(log, log.summary())
     if comparisons and RunFolder(path).read_record().agent_tuning is not None:  # each method has one row
-        print_comparisons([pair for pair in comparisons if pair.column == comparisons[0].column], every=False)
+        assert not isinstance(log, Log)
+        main_metrics = {task[0].task: rank_metrics(log, task)[:1] for task in group_by_task(log.variants())}
+        print_comparisons([pair for pair in comparisons if pair.column in main_metrics[pair.task]], every=False)
     if (verdicts := log.verdicts()) is not None:
         print_verdicts(verdicts)
+    if not isinstance(log, Log) and has_column_per_task(log):
+        with suppress(NotLogged):  # nothing is finished
+            for line in ("", *str(log.table()).splitlines(), ""):
+                say(line)
 
 
 def _print_failures(run: Run, remedy: str, *, is_search: bool) -> None:

@@ -15,11 +15,13 @@ from typing import Any, NamedTuple
 
 from ..analysis.results.grouping import group_by
 from ..analysis.results.trial_log import NeuralLog, open_log
-from ..analysis.results.trials.summaries import direction, find_primary_metric
-from ..analysis.results.trials.variants import TrialFacts
+from ..analysis.results.trials.data_names import find_data_parameter, name_data_sets
+from ..analysis.results.trials.summaries import direction, find_primary_metric, list_metrics
+from ..analysis.results.trials.variants import TrialFacts, Variant
+from ..analysis.statistics.comparison import LARGER_IS_BETTER
 from ..errors import BadParameter, FailureWarning, NotLogged
-from ..io.store.run_entries import ChoiceEntry, ExtraEntries, TuningEntry
-from ..io.store.run_folder import RunFolder
+from ..io.store.run_entries import ChoiceEntry, ExtraEntries, FailureEntry, TuningEntry
+from ..io.store.run_folder import TUNING, RunFolder
 from ..neural.added_methods import identify_task
 from ..neural.experiment import NeuralExperiment
 from ..neural.trials.cells import TrialCell, read_trial_properties
@@ -36,6 +38,7 @@ from ..scheduler.processes import exit_if_worker_importing
 from ..simulation.declaring.definitions import list_user_methods
 from ..simulation.declaring.values import format_parameters
 from ..simulation.specs import Spec
+from ..text.labels import as_call, drop_settings
 from ..text.wording import join_first_names, shorten_text
 from .declarations import plan_experiment
 from .held_out import TUNING_SEED_BIT, Tuning, find_edge_parameters, run_chosen, run_tuning
@@ -44,16 +47,21 @@ from .update import Request, update
 
 _PART_PARAMETERS = ("part", "split")  # with which a built-in trial evaluates on "test" or on "validation" data
 _DEFAULT_TUNING = Tuning(replications=1)  # of trials that are tuned by default: each try is a whole training
+_LOSS = "loss"  # the only metric that is minimised without a declared direction
 _MAX_CAUSE_LENGTH = 200  # characters
 _SUGGESTED_REPLICATIONS = 4  # in the command that tunes all methods
 
 
 class _Choice(NamedTuple):
-    """The best setting of a method, the metric that has chosen it, and a line for each setting that has failed."""
+    """The best setting of a method, the metric that has chosen it, and a line for each setting that has failed.
+
+    If all settings have failed, ``best`` is the first, and ``cause`` says why.
+    """
 
     best: Setting
     metric: str | None = None
     failed: Sequence[str] = ()
+    cause: str = ""
 
 
 def run_trials(
@@ -69,8 +77,8 @@ def run_trials(
         command: The user's command, for the advice on methods that are not tuned equally.
 
     Returns:
-        The run of the chosen settings; or the tuning run, if that was interrupted, or if all settings of a
-        method have failed.
+        The run of the chosen settings; or the tuning run, if that was interrupted, or if all settings of all
+        methods have failed.
     """
     exit_if_worker_importing()
     if tuning is None and not any(map(is_tuned_by_default, study.trials)):
@@ -89,26 +97,72 @@ def run_trials(
     tuning = tuning or _DEFAULT_TUNING
     experiment = _declare_tuning(study, groups, tuning)
     with warnings.catch_warnings(action="ignore", category=FailureWarning):  # the run's notes name such settings
-        tuning_run = run_tuning(experiment, out, request)
+        pilot = _check_direction(experiment, out, request)
+        if pilot and pilot.interrupted:
+            return pilot
+        tuning_run = run_tuning(experiment, pilot.tunes if pilot else out, request)
     causes = dict.fromkeys(tuning_run.waiting, "its model could not be trained")
     causes |= {failure.cell: failure.cause for failure in tuning_run.failures}
     has_failed = [all(causes.keys() & _list_keys(experiment, setting, tuning) for setting in each) for each in groups]
-    if tuning_run.interrupted or any(has_failed):
+    if tuning_run.interrupted or all(has_failed):
         return tuning_run
 
     log = open_log([RunFolder(tuning_run.place)])
     choices = [_choose_setting(log, experiment, settings, tuning, causes) for settings in groups]
-    if not any(choice.metric for choice in choices):
-        raise BadParameter(
-            f"no metric of '{study.name}' ranks the settings: list one in larger_is_better or smaller_is_better of the "
-            "trial's class, and first in headline"
-        )
+    if all(choice.cause for choice in choices):
+        raise NotLogged(choices[0].cause)
+    if not any(choice.metric or choice.cause for choice in choices):
+        raise _make_direction_error(study)
 
-    groups = [settings if choice.metric else settings[:1] for settings, choice in zip(groups, choices, strict=True)]
     chosen = _declare_chosen(study, [choice.best for choice in choices], left_out)
+    labels = _label_choices(experiment, choices)
+    working = [k for k, choice in enumerate(choices) if not choice.cause]
+    groups = [groups[k] if choices[k].metric else groups[k][:1] for k in working]
     entries = _note_unequal_tuning(groups, command)
-    entries["tuning"] = _describe_tuning(experiment, tuning, groups, choices)
+    entries["tuning"] = _describe_tuning(experiment, tuning, groups, [(labels[k], choices[k]) for k in working])
+    if len(working) < len(choices):
+        entries["tuning"]["failures"] = _list_failures(study, labels, choices)
     return run_chosen(chosen, tuning_run, request, **entries)
+
+
+def _check_direction(experiment: NeuralExperiment, out: str | Path | None, request: Request) -> Run | None:
+    """Refuse a tuning in which no metric can rank the settings.
+
+    A class that names no metric shows its metrics only by playing. Then the first setting is played alone, and its run
+    is returned. The tuning keeps that result.
+    """
+    unnamed: dict[str, Spec] = {}
+    for spec in experiment.trials:
+        properties = read_trial_properties(spec)
+        directed = [*properties["larger_is_better"], *properties["smaller_is_better"]]
+        if not (named := properties["headline"] or directed):
+            unnamed.setdefault(spec.name, spec)
+        elif named[0] in (*directed, *LARGER_IS_BETTER, _LOSS):
+            return None
+    if not unnamed:
+        raise _make_direction_error(experiment)
+    if out is not None and RunFolder(out).get_subfolder(TUNING).is_run():  # a pilot would archive the other settings
+        return None
+
+    pilot = run_tuning(experiment.replace(trials=list(unnamed.values())), out, request)
+    log = open_log([RunFolder(pilot.place)])
+    if pilot.interrupted or pilot.failures or any(_find_deciding_metric(log, [each]) for each in log.variants()):
+        return pilot
+    raise _make_direction_error(experiment)
+
+
+def _make_direction_error(study: NeuralExperiment) -> BadParameter:
+    return BadParameter(
+        f"no metric of '{study.name}' ranks the settings: list one in larger_is_better or smaller_is_better of the "
+        "trial's class, and first in headline"
+    )
+
+
+def _find_deciding_metric(log: NeuralLog, variants: Sequence[Variant]) -> str | None:
+    if primary := find_primary_metric(log, variants):
+        return primary[0]
+    is_loss = variants[0].first.headline[:1] in ((), (_LOSS,)) and _LOSS in list_metrics(log, *variants)
+    return _LOSS if is_loss else None
 
 
 def _group_playable_settings(
@@ -189,7 +243,9 @@ def _choose_setting(
     own_keys = {facts.key for setting_trials in trials for facts in setting_trials}
     name = _name_method(settings[0].declared[0])
     variants = [variant for variant in log.variants() if variant.first.key in own_keys]
-    if (deciding := find_primary_metric(log, variants)) is None:
+    if all(causes.keys() & setting_keys for setting_keys in keys):
+        return _Choice(settings[0], cause=next(causes[key] for key in keys[0] if key in causes))
+    if (deciding := _find_deciding_metric(log, variants)) is None:
         return _Choice(settings[0])
 
     def compute_cost(setting_trials: Sequence[TrialFacts], metric: str) -> float:
@@ -199,10 +255,10 @@ def _choose_setting(
         sign = -1 if direction(metric, variants) == "larger" else 1
         return sign * mean if math.isfinite(mean) else math.inf
 
-    metrics = [deciding[0], *(name for name in variants[0].first.headline if direction(name, variants))]
+    metrics = [deciding, *(name for name in variants[0].first.headline if direction(name, variants))]
     costs = [[compute_cost(setting_trials, metric) for metric in metrics] for setting_trials in trials]
     if min(costs)[0] == math.inf:
-        raise NotLogged(f"no setting of {name} has a finite mean of {metrics[0]}: sweep other values")
+        return _Choice(settings[0], cause=f"no setting of {name} has a finite mean of {metrics[0]}: sweep other values")
 
     failed = []
     for setting, setting_keys, (cost, *_) in zip(settings, keys, costs, strict=True):
@@ -242,25 +298,58 @@ def _restore_title(study: NeuralExperiment, spec: Spec, tuned_paths: Collection[
     return show_changes(spec, {path: value for path, value in spec.changed.items() if path not in hidden})
 
 
+def _label_choices(experiment: NeuralExperiment, choices: Sequence[_Choice]) -> list[str]:
+    """Return each method's title, with the name of its data set if there are several; "" if it needs its full label."""
+    specs = [_restore_title(experiment, choice.best.trials[0], choice.best.values) for choice in choices]
+    data_sets = name_data_sets([spec.declared for spec in specs])
+    labels = []
+    for spec, data_set, choice in zip(specs, data_sets, choices, strict=True):
+        label = spec.title or ""
+        if data_set and len(set(data_sets)) > 1:
+            options = [f"{name}={value}" for name, value in (spec.declared.get("options") or {}).items()]
+            hidden = [find_data_parameter(spec.declared), *_shorten_paths(choice.best)]
+            title = drop_settings(label or as_call(_name_method(spec), options), hidden)
+            label = f"{title} on {data_set}"
+        labels.append(label)
+    return labels
+
+
+def _list_failures(study: NeuralExperiment, labels: Sequence[str], choices: Sequence[_Choice]) -> list[FailureEntry]:
+    """Return a failure for each trial whose settings have all failed."""
+    return [
+        FailureEntry(
+            cell=_compute_key(study, spec),
+            label=label or _name_method(spec),
+            first=0,
+            count=study.replications,
+            cause=f"the tuning: {choice.cause}",
+            details=None,
+        )
+        for label, choice in zip(labels, choices, strict=True)
+        for spec in choice.best.trials
+        if choice.cause
+    ]
+
+
 def _describe_tuning(
     experiment: NeuralExperiment,
     tuning: Tuning,
     groups: Sequence[Sequence[Setting]],
-    choices: Sequence[_Choice],
+    labelled_choices: Sequence[tuple[str, _Choice]],
 ) -> TuningEntry:
     """Return the entry ``tuning`` of run.json."""
     entries: list[ChoiceEntry] = []
-    for settings, (best, _, failed) in zip(groups, choices, strict=True):
+    for settings, (title, (best, _, failed, _)) in zip(groups, labelled_choices, strict=True):
         values, *others = map(_shorten_paths, (best, *settings))
         spec = _restore_title(experiment, best.trials[0], best.values)
-        label = f"{spec.title} with {format_parameters(values)}" if spec.title and values else spec.label
+        label = f"{title} with {format_parameters(values)}" if title and values else title or spec.label
         if len(settings) > 1 or not read_trial_properties(spec)["control"]:
             edges = find_edge_parameters(values, others)
             entries.append({"chosen": label, "settings": len(settings), "at_edge": edges, "values": values})
         if failed:
             entries[-1]["failed"] = list(failed)
 
-    metrics = dict.fromkeys(choice.metric for choice in choices if choice.metric)
+    metrics = dict.fromkeys(choice.metric for _, choice in labelled_choices if choice.metric)
     on_validation = [
         any(spec.changed.get(name) == "validation" for name in _PART_PARAMETERS) for spec in experiment.trials
     ]
@@ -269,7 +358,7 @@ def _describe_tuning(
         for spec, is_held_out in zip(experiment.trials, on_validation, strict=True)
     )
     return {
-        "metric": " or ".join(metrics),
+        "metric": " or ".join(metrics) or "result",
         "replications": experiment.replications,
         "environments": len({identify_task(spec) for spec in experiment.trials}),
         "other_instances": bool(tuning.instances),

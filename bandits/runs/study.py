@@ -58,7 +58,7 @@ def run(
 
     Raises:
         UsageError: The experiment is invalid, or the folder holds something else; nothing was played.
-        PlayError: A setting of an agent, or every setting of a neural method, failed during the tuning. Other
+        PlayError: A setting of an agent, or every setting of all neural methods, failed during the tuning. Other
             failures give a `bandits.errors.FailureWarning`.
 
     Example:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -90,6 +91,60 @@ def test_setting_that_fails_or_diverges_ranks_last_and_is_named():
     assert failed.startswith("    ranked last: lr=3 failed in")
     assert "the SVD does not converge" in failed
     assert diverged == "    ranked last: lr=10 has no finite score"
+
+
+def write_study(name, metric="loss", attributes=""):
+    """Write a study whose method "wild" diverges, and whose best rate is 0.1 on the validation part only."""
+    Path(f"{name}.py").write_text(f"""
+from bandits import NeuralExperiment, register_trial, trial
+
+@register_trial("{name}")
+class Trial:
+    {attributes}
+    def __init__(self, *, method="tame", lr=0.5, part="test"):
+        self.value = abs(lr - (1 if part == "test" else 0.1)) if method == "tame" else float("nan")
+
+    def run(self, batch):
+        batch.log(1, "{metric}", self.value)
+
+trials = [trial("{name}", method=method) for method in ("tame", "wild")]
+EXPERIMENT = NeuralExperiment(name="{name}", trials=trials, replications=3)
+""")
+    return "run", f"{name}.py", "--sweep", "*.lr=[1,0.1]", "--tune", 2, "--pdb", "--quiet", "--out", "out"
+
+
+@pytest.mark.filterwarnings("ignore::bandits.errors.FailureWarning")
+def test_options_combine_and_a_method_without_a_working_setting_fails_alone(bandits):
+    result = bandits(*write_study("combined"), "--tune", "*.part=[validation]", "--seed", 1, "--seed=2")
+    resumed = bandits("resume", "out", "--replications", 4, "--plugin", "combined.py", "--pdb", "--quiet")
+
+    assert (result.code, resumed.code) == (1, 1), result.err + resumed.err
+    assert "--seed takes one value, got 1 and 2: only 2 is used" in result.err
+    assert "no setting of wild has a finite mean of loss" in result.err
+    assert {(facts.parameters["part"], facts.replications) for facts in load("out/tuning").trials} == {
+        ("validation", 2)
+    }
+    assert load("out").summary()[["mean", "replications"]].to_numpy().tolist() == [[0.9, 4]]
+    assert "Failed: wild." in load("out").table().caption
+
+
+@pytest.mark.parametrize(("attributes", "n_played"), [('headline = ("gap",)', 0), ("", 1)])
+def test_metric_without_a_direction_is_refused_as_soon_as_it_is_known(bandits, attributes, n_played):
+    result = bandits(*write_study(f"undirected_{n_played}", "gap", attributes))
+
+    assert (result.code, "larger_is_better" in result.err) == (2, True)
+    assert len(list(Path().glob("out/tuning/log/*"))) == n_played
+
+
+@pytest.mark.parametrize(
+    "options", ["--tune 3", "--sweep *.lr=[2,3]", "--model a --model=b", "--images train --images test"]
+)
+def test_repeated_option_that_cannot_be_combined_is_refused(bandits, options):
+    flag = options.split()[0]
+
+    result = bandits(*write_study(f"repeated_{flag[2:]}"), *options.split())
+
+    assert (result.code, f"error: {flag} " in result.err, Path("out").exists()) == (2, True, False)
 
 
 def test_tasks_and_unswept_parameters_are_tuned_apart_and_networks_together():
