@@ -1,10 +1,10 @@
-"""Time of a training step, and peak memory, of the trial `fine_tune` against a plain peft loop, on the CPU.
+"""Time of a LoRA step, and peak memory, of the trial `fine_tune` against the `Trainer` of transformers, on the CPU.
 
-    python benchmarks/neural/fine_tune.py --model sentence-transformers/all-MiniLM-L6-v2 --text reviews.csv
+    python benchmarks/neural/fine_tune.py --model HuggingFaceTB/SmolLM2-135M-Instruct --text README.md
 
-Both loops get the same batches and the same fused AdamW. Their steps alternate in one process, and are timed in CPU
-seconds. Peak resident memory is that of a process which loads the model, trains and evaluates, beyond its imports and
-data. It needs Linux.
+Both loops model plain text, with the same precision, micro-batches, clipping and fused AdamW. Their steps alternate in
+one process, and are timed in CPU seconds. Peak resident memory is that of a process which loads the model and makes two
+steps, beyond its imports and data; the trial also evaluates. It needs Linux.
 """
 
 from __future__ import annotations
@@ -12,89 +12,79 @@ from __future__ import annotations
 import argparse
 import multiprocessing
 import re
+import tempfile
 import time
-from collections.abc import Callable
 from pathlib import Path
 from statistics import median
 from typing import Any
 
 import peft
 import torch
-from torch.nn.functional import cross_entropy
+from transformers import PrinterCallback, Trainer, TrainerCallback, TrainingArguments
 
 from bandits import trial
 from bandits.neural.batch import Batch
-from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
-from bandits.neural.methods.peft.fine_tuning.tasks import load_task
-from bandits.neural.methods.peft.tuners import Probe
 
-CPU = torch.device("cpu")
-BATCH = Batch(1, [0], CPU, n_kept=0)
-METHODS = ("lora", "full")
 RATE = 1e-4
-HELD_OUT = 32
 
 
-def build_trial(method: str, arguments: dict[str, Any]) -> Any:
-    """Return the trial of a method, with the parameters of the command line."""
-    return trial("fine_tune", method=method, lr=RATE, held_out=HELD_OUT, **arguments).build()
+def build_trial(arguments: dict[str, Any]) -> Any:
+    """Return the trial, with the parameters of the command line."""
+    return trial("fine_tune", lr=RATE, split="validation", held_out=1, **arguments).build()
 
 
-def make_plain_loop(task: Any, method: str) -> tuple[Callable[[Any], None], Callable[[Any], Any]]:
-    """Return the step and the loss of a loop as peft's users write it. Both take the numbers of rows."""
-    model = task.load_model().requires_grad_().train()
-    if method == "lora":
-        model = peft.get_peft_model(model, peft.LoraConfig(target_modules="all-linear"))
-    head = torch.nn.Linear(model.config.hidden_size, len(task.classes)) if task.classes else torch.nn.Identity()
-    weights = [weight for weight in (*model.parameters(), *head.parameters()) if weight.requires_grad]
-    optimiser = torch.optim.AdamW(weights, RATE, weight_decay=0, fused=True)
-
-    def compute_loss(rows: Any) -> Any:
-        inputs = task.make_inputs(rows, CPU)
-        return cross_entropy(head(task.apply(model, inputs)).flatten(0, -2), inputs["targets"].flatten())
-
-    def step(rows: Any) -> None:
-        optimiser.zero_grad()
-        compute_loss(rows).backward()
-        optimiser.step()
-
-    return step, compute_loss
-
-
-def compare_times(method: str, arguments: dict[str, Any]) -> tuple[float, float]:
-    """Return the median CPU seconds of a plain step, and the median ratio of the trial's step to it."""
-    instance = build_trial(method, arguments)
-    task = load_task(instance._source)
-    training = instance._prepare(task.load_model(), BATCH.torch_seed)
-    plain_step, _ = make_plain_loop(task, method)
-    pairs = []
-    for t, rows in enumerate(training.batches, 1):
-        seconds = {}
-        for is_plain in (t % 2 == 0, t % 2 == 1):
-            start = time.process_time()
-            plain_step(rows) if is_plain else training.step(t)
-            seconds[is_plain] = time.process_time() - start
-        pairs.append((seconds[True], seconds[False] / seconds[True]))
-    return median(plain for plain, _ in pairs), median(ratio for _, ratio in pairs)
+def run_trainer(arguments: dict[str, Any], *callbacks: TrainerCallback) -> None:
+    """Train as the users of peft do."""
+    task = build_trial(arguments)._load_task()
+    model = peft.get_peft_model(task.load_model(), peft.LoraConfig(task_type="CAUSAL_LM", target_modules="all-linear"))
+    rows = [{"input_ids": tokens, "labels": tokens} for tokens in task.x[task.parts["train"]]]
+    pass_rows = arguments["micro_batch"] or arguments["batch_size"]
+    with tempfile.TemporaryDirectory() as folder:
+        settings = TrainingArguments(
+            folder,
+            max_steps=arguments["steps"],
+            per_device_train_batch_size=pass_rows,
+            gradient_accumulation_steps=arguments["batch_size"] // pass_rows,
+            bf16=task.is_mixed,
+            max_grad_norm=arguments["max_grad_norm"],
+            learning_rate=RATE,
+            optim="adamw_torch_fused",
+            use_cpu=True,
+            save_strategy="no",
+            disable_tqdm=True,
+        )
+        trainer = Trainer(model, settings, train_dataset=rows, callbacks=list(callbacks))
+        trainer.remove_callback(PrinterCallback)
+        trainer.train()
 
 
-def measure_memory(method: str, arguments: dict[str, Any], side: str) -> float:
-    """Train and evaluate, and return the growth of the peak resident memory in MB."""
-    instance = build_trial(method, arguments)
-    task = load_task(instance._source)
-    sizes = {"lr": RATE, **instance._sizes}
-    batches = FineTuning(Probe(), task.load_model(layers=1), task, BATCH.torch_seed, **sizes).batches
+class AlternateSteps(TrainerCallback):
+    """Make a step of the trial after each step of `Trainer`, and keep the CPU seconds of both."""
+
+    def __init__(self, arguments: dict[str, Any]) -> None:
+        instance = build_trial(arguments)
+        self.training = instance._prepare(instance._load_task().load_model(), 0)
+        self.seconds: list[tuple[float, float]] = []
+
+    def on_step_begin(self, *_: Any, **__: Any) -> None:
+        """Start the clock."""
+        self.start = time.process_time()
+
+    def on_step_end(self, *_: Any, **__: Any) -> None:
+        """Make the trial's step."""
+        middle = time.process_time()
+        self.training.step(len(self.seconds) + 1)
+        self.seconds.append((middle - self.start, time.process_time() - middle))
+
+
+def measure_memory(arguments: dict[str, Any], side: str) -> float:
+    """Train, and return the growth of the peak resident memory in MB."""
     Path("/proc/self/clear_refs").write_text("5")  # resets the peak
     before = read_status("VmRSS")
     if side == "trial":
-        instance.run(BATCH)
+        build_trial(arguments).run(Batch(1, [0], torch.device("cpu"), n_kept=0))
     else:
-        step, compute_loss = make_plain_loop(task, method)
-        for rows in batches:
-            step(rows)
-        with torch.no_grad():
-            for rows in task.parts["test"][:HELD_OUT].split(batches.shape[1]):
-                compute_loss(rows)
+        run_trainer(arguments)
     return read_status("VmHWM") - before
 
 
@@ -104,23 +94,28 @@ def read_status(name: str) -> float:
 
 
 def main() -> None:
-    """Print both ratios for LoRA and for full fine-tuning."""
+    """Print both ratios."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("--model", required=True)
-    parser.add_argument("--text", required=True, help="a table with the columns text and label")
-    parser.add_argument("--steps", type=int, default=20)
+    parser.add_argument("--text", required=True, help="a file of plain text")
+    parser.add_argument("--steps", type=int, default=4)
+    parser.add_argument("--length", type=int, default=64)
+    parser.add_argument("--batch-size", type=int, default=2)
+    parser.add_argument("--micro-batch", type=int, default=1)
+    parser.add_argument("--precision", default="bfloat16")
+    parser.add_argument("--max-grad-norm", type=float, default=1.0)
     arguments = vars(parser.parse_args())
 
-    load_task(build_trial("lora", arguments)._source).load_model(
-        layers=1
-    )  # the processes inherit the imports and the data
+    torch.set_num_threads(1)
+    build_trial(arguments)._load_task().load_model(layers=1)  # the processes inherit the imports and the data
     with multiprocessing.get_context("fork").Pool(1, maxtasksperchild=1) as pool:
-        for method in METHODS:
-            plain, own = (pool.apply(measure_memory, (method, arguments, side)) for side in ("plain", "trial"))
-            print(f"{method}: peak memory {own / plain:.2f} x {plain:.0f} MB", flush=True)
-    for method in METHODS:
-        seconds, ratio = compare_times(method, arguments)
-        print(f"{method}: step {ratio:.2f} x {1000 * seconds:.0f} ms", flush=True)
+        plain, own = (pool.apply(measure_memory, (arguments | {"steps": 2}, side)) for side in ("Trainer", "trial"))
+    print(f"peak memory {own / plain:.2f} x {plain:.0f} MB", flush=True)
+
+    clock = AlternateSteps(arguments)
+    run_trainer(arguments, clock)
+    pairs = clock.seconds[1:]  # the first step reads the weights
+    print(f"step {median(own / plain for plain, own in pairs):.2f} x {median(plain for plain, _ in pairs):.1f} s")
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 @former_version(1, last_release="0.10.0")
 class FineTuneV1(FineTune):
-    """Images are cropped to their middle square, no head is refitted, and neither F1 nor Matthews is logged."""
+    """Images are cropped to their middle square, no head is refitted, and F1, Matthews and exact match are absent."""
 
     _crops_images: ClassVar = True
 
@@ -25,4 +25,5 @@ class FineTuneV1(FineTune):
         return super().resolve({name: value for name, value in given.items() if name != "refit"})
 
     def _evaluate(self, training: FineTuning) -> dict[str, float]:
-        return {name: value for name, value in super()._evaluate(training).items() if name not in ("f1", "matthews")}
+        later = ("f1", "matthews", "exact_match")
+        return {name: value for name, value in super()._evaluate(training).items() if name not in later}

@@ -189,6 +189,7 @@ VALID_PROBES |= {name: ["a"] for name in ("model", "weights", "images_digest", "
 # fine_tune hashes its text when it is declared, and a run chooses its rate.
 OWN_VALID_PROBES = {("fine_tune", "text"): [], ("fine_tune", "lr"): [None, 2.5], ("fine_tune", "head_lr"): [2.5]}
 OWN_VALID_PROBES |= {("fine_tune", "epochs"): [None, 2.5], ("fine_tune", "weight_decay"): [2.5]}
+OWN_VALID_PROBES |= {("fine_tune", "max_grad_norm"): [2.5]}
 MAY_EXCEED_ONE = (
     "sigma_y",
     "rho",

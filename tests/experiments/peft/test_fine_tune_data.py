@@ -181,7 +181,7 @@ def test_options_of_a_refusal_can_be_pasted(read, content, first_line):
     ("files", "message"),
     [
         ({"a.csv": label(range(9)), "b.csv": label(range(9))}, "files whose names say their split"),
-        ({"train.csv": "a", "dev_matched.csv": "a", "dev_mismatched.csv": "a"}, "all named as validation data"),
+        ({"train.csv": "a", "dev.csv": "a", "dev.tsv": "a"}, "all named as validation data"),
         ({"a.jsonl": [{"text": ["a", "b"], "label": 1}] * 2}, "expected a text in each row"),
         ({"a.jsonl": [{"prompt": ["a", "b"], "completion": "c"}] * 2}, "expected turns such as"),
     ],
@@ -218,6 +218,17 @@ def test_chat_is_written_by_the_template_and_only_answers_count(read):
     assert set(decode(task, task.y)) == {"A$B$"}
     is_counted = (task.y[:, :-1] >= 0) & (task.x[:, 1:] >= 0)
     assert torch.equal(task.y[:, :-1][is_counted], task.x[:, 1:][is_counted])
+
+
+def test_exact_match_needs_the_last_answer_up_to_its_end_token(read):
+    turns = [("user", "Q{}"), ("assistant", "A"), ("user", "R"), ("assistant", "BC")]
+    rows = [{"messages": [{"role": role, "content": text.format(k)} for role, text in turns]} for k in range(5)]
+    rows[0]["messages"][-1]["content"] = "B" * 99
+
+    task = read({"chats.jsonl": rows}, TEMPLATE.replace("eos_token", "eos_token + '\n'"))
+
+    whole = [y[start:stop] for y, (start, stop) in zip(task.y, task.answer_spans, strict=True) if stop <= len(y)]
+    assert decode(task, whole) == ["BC$"] * 4
 
 
 def test_alpaca_without_a_template_has_a_fixed_prompt_and_long_rows_are_counted(read):

@@ -6,63 +6,17 @@ The splits are the same under every seed, so no test row serves to choose a rate
 from __future__ import annotations
 
 import random
-import re
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import dataclass
-from pathlib import Path
+from dataclasses import dataclass, field
 
 from bandits.analysis.results.grouping import group_by
 from bandits.errors import BadParameter
-from bandits.text.wording import count, join_first_names
-
-from .source import list_files
+from bandits.text.wording import count, join_names
 
 PARTS = ("train", "validation", "test")
-SPLIT_NAMES = {
-    **dict.fromkeys(("train", "training"), "train"),
-    **dict.fromkeys(("validation", "valid", "val", "dev", "development"), "validation"),
-    **dict.fromkeys(("test", "testing"), "test"),
-}
-_SHARD = re.compile(r"-\d+-of-\d+.*")  # as in train-00000-of-00002.parquet
 _MIN_ROWS = 3  # of a class: one for each part
 _HELD_OUT_DIVISOR = 5  # a part that is cut off has a fifth of the rows
 _MAX_TUNING_ROWS = 2000  # that are cut from a given training split
-
-
-def find_split_files(locations: Sequence[str]) -> dict[str, list[Path]]:
-    """Return the files of each split, by their names. A single file has the split ""."""
-    paths = [*map(Path, locations)]
-    if len(paths) == 1 and paths[0].is_file():
-        return {"": paths}
-
-    files = [file for path in paths for file in list_files(path)]
-    by_split = group_by(files, _name_split)
-    if "train" not in by_split or any(path.is_file() and not _name_split(path) for path in paths):
-        found = join_first_names([file.name for file in files] or ["nothing"], "and")
-        raise BadParameter(
-            f"text: expected one file, or files whose names say their split, such as train.csv, dev.csv and test.csv; "
-            f"got {found}"
-        )
-    return {split: _select_files(split, by_split[split]) for split in PARTS if split in by_split}
-
-
-def _name_split(file: Path) -> str:
-    splits = {SPLIT_NAMES[word] for word in re.findall("[a-z]+", file.name.lower()) if word in SPLIT_NAMES}
-    return splits.pop() if len(splits) == 1 else ""
-
-
-def _select_files(split: str, files: Sequence[Path]) -> list[Path]:
-    """Select a split's file, or its shards. GLUE's dev.tsv goes before dev_ids.tsv, and before original/dev.tsv."""
-
-    def rank(file: Path) -> tuple[int, bool]:
-        return len(file.absolute().parts), _SHARD.sub("", file.name).partition(".")[0].lower() not in SPLIT_NAMES
-
-    best = min(map(rank, files))
-    selected = [file for file in files if rank(file) == best]
-    if len({file.with_name(_SHARD.sub("", file.name)) for file in selected}) > 1:
-        found = join_first_names([f"{file.parent.name}/{file.name}" for file in selected], "and")
-        raise BadParameter(f"text: {found} are all named as {split} data: pass one --text FILE for each split")
-    return selected
 
 
 @dataclass(frozen=True)
@@ -74,12 +28,14 @@ class Row:
         content: Equal for rows that the model cannot tell apart.
         unit: Equal for rows that a cut keeps together, such as the rows of one prompt.
         stratum: The class, whose share a cut keeps in each part; for other tasks, the plural noun of the units.
+        subset: The name of the row's file or folder, if its split has several; else "".
     """
 
     split: str
     content: Hashable
     unit: Hashable
     stratum: str
+    subset: str = ""
 
 
 @dataclass(frozen=True)
@@ -92,6 +48,7 @@ class Division:
         is_given: Whether the splits came with the data.
         borrows_validation: Whether the validation part is a cut of the given training rows.
         n_repeated: Number of rows that are in no part, because the model cannot tell them from an earlier row.
+        subsets: If the test part has several files, the rows of each file, by its short name.
     """
 
     parts: dict[str, list[int]]
@@ -99,6 +56,7 @@ class Division:
     is_given: bool = False
     borrows_validation: bool = False
     n_repeated: int = 0
+    subsets: dict[str, list[int]] = field(default_factory=dict)
 
 
 def divide_rows(rows: Mapping[int, Row], origins: Mapping[str, str], strata: Sequence[str]) -> Division:
@@ -128,7 +86,14 @@ def divide_rows(rows: Mapping[int, Row], origins: Mapping[str, str], strata: Seq
     trained = {rows[number].content for number in given["train"]}
     if n_seen := sum(rows[number].content in trained for number in parts["test"]):
         description.append(f"kept: {count(n_seen, 'test row')} that the model cannot tell from a training row")
-    return Division(parts, description, is_given=True, borrows_validation=borrows_validation)
+
+    subsets = dict(sorted(group_by(parts["test"], lambda number: rows[number].subset).items()))
+    if len(subsets) > 1:
+        names = [f"{name} ({count(len(numbers), 'row')})" for name, numbers in subsets.items()]
+        description.append(f"also reported one by one: {join_names(names, 'and')}")
+    else:
+        subsets = {}
+    return Division(parts, description, is_given=True, borrows_validation=borrows_validation, subsets=subsets)
 
 
 def _list_units(rows: Mapping[int, Row]) -> dict[str, list[list[int]]]:

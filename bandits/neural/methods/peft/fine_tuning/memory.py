@@ -1,0 +1,40 @@
+"""The memory of a training: the types of its weights, and the remedy if it does not fit."""
+
+from __future__ import annotations
+
+import torch
+from torch import nn
+
+from bandits.text.wording import file_size
+
+_TRAINED_BYTES = 16  # of a weight, its gradient and AdamW's two moments
+_USABLE_SHARE = 0.9  # of a GPU's memory; CUDA and the activations of one row need the rest
+
+
+def keep_in_float32(model: nn.Module) -> None:
+    """Convert trained weights, whose small steps bfloat16 would lose, and normalisations, which cannot mix types."""
+    for layer in model.modules():
+        if isinstance(layer, nn.LayerNorm | nn.GroupNorm) or hasattr(layer, "running_mean"):
+            layer.float()
+    for weight in model.parameters():
+        if weight.requires_grad and weight.dtype == torch.bfloat16:
+            weight.data = weight.data.float()
+
+
+def suggest_remedy(model: nn.Module, device: torch.device, *, pass_rows: int, is_mixed: bool) -> str:
+    """Return the advice for a training that has run out of memory, with ``pass_rows`` rows in a forward pass."""
+    n_trained = sum(weight.numel() for weight in model.parameters() if weight.requires_grad)
+    n_frozen = sum(weight.numel() for weight in model.parameters()) - n_trained
+    least = _TRAINED_BYTES * n_trained + torch.bfloat16.itemsize * n_frozen
+    if device.type == "cuda" and least > _USABLE_SHARE * torch.cuda.get_device_properties(device).total_memory:
+        return (
+            f"The weights, with gradients and AdamW, need {file_size(least)} at any batch size: use a larger GPU or "
+            "--device cpu, or select the other methods with --agents"
+        )
+
+    options = []
+    if pass_rows > 1:
+        options.append('--set "*.micro_batch=1"')
+    if not is_mixed and n_frozen > n_trained:
+        options.append('--set "*.precision=bfloat16"')
+    return f"Add {' '.join(options)}" if options else "Lower length or size, or use a device with more memory"

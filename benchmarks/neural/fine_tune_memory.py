@@ -1,0 +1,93 @@
+"""Calculated peak memory of the trial `fine_tune`, for a Llama of 6.7B weights and 16 rows of 512 tokens.
+
+    python benchmarks/neural/fine_tune_memory.py
+
+The study's own loop makes two steps on fake tensors, which have shapes but no data, with the CPU's kernels. The peaks
+with two and three layers are extrapolated to all layers. CUDA's context and fragmentation are not counted.
+"""
+
+from __future__ import annotations
+
+import weakref
+from dataclasses import replace
+from typing import Any
+from unittest import mock
+
+import torch
+from torch._subclasses import FakeTensorMode
+from torch.utils._python_dispatch import TorchDispatchMode
+from torch.utils._pytree import tree_leaves
+from transformers import AutoModelForCausalLM, LlamaConfig
+
+from bandits import trial
+from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
+
+LENGTH = 512
+SETTINGS = [("lora", "float32", 0), ("lora", "bfloat16", 2), ("lora", "bfloat16", 1), ("full", "bfloat16", 1)]
+
+
+class PeakMemory(TorchDispatchMode):
+    """Follow the bytes of all living tensors that operations have returned."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.sizes: dict[int, int] = {}
+        self.peak = 0
+
+    def __torch_dispatch__(self, function: Any, types: Any, arguments: Any = (), keywords: Any = None) -> Any:
+        """Run an operation, and count its new tensors."""
+        result = function(*arguments, **keywords or {})
+        self.count(tree_leaves(result))
+        return result
+
+    def count(self, values: list[Any]) -> None:
+        """Count the tensors among some values until they are freed."""
+        for value in values:
+            if isinstance(value, torch.Tensor) and id(storage := value.untyped_storage()) not in self.sizes:
+                self.sizes[id(storage)] = storage.nbytes()
+                weakref.finalize(storage, self.sizes.pop, id(storage))
+                self.peak = max(self.peak, sum(self.sizes.values()))
+
+
+def make_fake(model: Any) -> Any:
+    """Replace the tensors of a model by fake tensors on the CPU."""
+    with FakeTensorMode(allow_non_fake_inputs=True):
+        for layer in model.modules():
+            for tensors in (layer._parameters, layer._buffers):
+                for name, old in tensors.items():
+                    if old is not None:
+                        tensors[name] = torch.empty(old.shape, dtype=old.dtype, requires_grad=old.requires_grad)
+    return model
+
+
+def calculate_peak(method: str, precision: str, micro_batch: int, layers: int) -> float:
+    """Return the peak in GB."""
+    instance = trial("fine_tune", method=method, precision=precision, micro_batch=micro_batch).build()
+    task = instance._load_task()
+    tokens = torch.ones(len(task.x), LENGTH, dtype=torch.int64)
+    task = replace(task, x=tokens, y=tokens, classes=())
+    with torch.device("meta"):
+        model = AutoModelForCausalLM.from_config(LlamaConfig(num_hidden_layers=layers), dtype=task.dtype)
+
+    tuner = instance._method.function()
+    tuner.steps = 3
+    adapted = make_fake(tuner.adapt(model.requires_grad_(False)))
+    with mock.patch.object(tuner, "adapt", return_value=adapted):
+        training = FineTuning(tuner, model, task, 0, lr=1e-4, steps=tuner.steps, **instance._sizes)
+    with PeakMemory() as memory:
+        memory.count(list(model.parameters()))
+        for t in (2, 3):  # step 1 reads the addresses of tensors, which fake tensors lack
+            training.step(t)
+    return memory.peak / 1e9
+
+
+def main() -> None:
+    """Print the peak of each setting."""
+    for setting in SETTINGS:
+        two, three = (calculate_peak(*setting, layers) for layers in (2, 3))
+        peak = two + (three - two) * (LlamaConfig().num_hidden_layers - 2)
+        print("{}, precision={}, micro_batch={}:".format(*setting), f"{peak:.1f} GB", flush=True)
+
+
+if __name__ == "__main__":
+    main()
