@@ -142,6 +142,7 @@ SECTIONS = {
             (0.705, 0, 1, 0.46),
         ),
         Card("LoRA fine-tuning", "An adapter teaches DistilBERT sentiment.", "examples/lora_sentiment.py"),
+        Card("GLUE", "The table of a LoRA paper: methods by tasks.", "examples/glue.py", crop=(0.66, 0.06, 1, 0.93)),
     ],
 }
 CARDS = [card for cards in SECTIONS.values() for card in cards]
@@ -222,8 +223,13 @@ def format_example(script: Path) -> str:
 
 
 def run_example(script: Path, output: Path = OUTPUT) -> None:
-    """Run a script in an empty folder, and save its figure and its output."""
+    """Run a script in an empty folder, and save its figure and its output.
+
+    The script gets a copy of the data in the working directory's folder of its name, such as ``glue``.
+    """
     with tempfile.TemporaryDirectory() as folder:
+        if Path(script.stem).is_dir():
+            shutil.copytree(script.stem, Path(folder, script.stem))
         printed = subprocess.check_output([sys.executable, script], cwd=folder, text=True)
         shutil.copy(Path(folder, f"{script.stem}.png"), output)
     (output / f"{script.stem}.txt").write_text(printed)

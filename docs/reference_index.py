@@ -53,6 +53,7 @@ SECTIONS = {  # the contents of each page; a page that is missing here is listed
     "Neural experiments": {
         "neural-trials": "comparisons, ASHA, checkpoints and cached models",
         "torch-agents": "batching, state and reproducibility",
+        "fine-tuning": "test files, exact match, precision, tuners and unlearning methods",
         "diffusion-models": "your own images, pre-trained models, KID and LPIPS",
     },
     "Applications": {

@@ -36,6 +36,21 @@ def test_lora_script_learns_sentiment_in_one_replication(fetch, tmp_path):
     assert (tmp_path / "lora_sentiment.png").exists()
 
 
+def test_glue_script_has_a_column_for_each_task_of_the_folder(fetch, tmp_path):
+    fetch("google/bert_uncased_L-2_H-128_A-2")
+    layouts = {"CoLA": ("", "ab01\t{1}\t*\tThis is sentence {0}.\n"), "SST-2": ("sentence\tlabel\n", "film {0}\t{1}\n")}
+    for task, (header, row) in layouts.items():
+        (tmp_path / "glue" / task).mkdir(parents=True)
+        for split, numbers in {"train": range(40), "dev": range(40, 60)}.items():
+            (tmp_path / f"glue/{task}/{split}.tsv").write_text(header + "".join(row.format(k, k % 2) for k in numbers))
+    code = (make_gallery.EXAMPLES / "glue.py").read_text()
+    (tmp_path / "short.py").write_text(re.sub(r'"(steps|tries)": \d+', r'"\1": 2', code))
+
+    printed = subprocess.check_output([sys.executable, "short.py"], cwd=tmp_path, text=True)
+
+    assert re.search("trainable +CoLA matthews +SST-2 accuracy +average", printed)
+
+
 def test_example_of_lora_linucb_learns_the_topics(fetch, tmp_path, monkeypatch, capsys):
     fetch("sentence-transformers/all-MiniLM-L6-v2")
     monkeypatch.chdir(tmp_path)
