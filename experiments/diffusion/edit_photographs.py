@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
+from bandits.analysis.results.trials.verdict_rules import DeclaresVerdictRules, VerdictRules
 from bandits.neural.pipelines.offloading import OFFLOADS
 
 from .editing_trials import TAKES, Edit
@@ -21,7 +22,7 @@ __all__ = ["EditPhotographs"]
 
 
 @register_trial("edit_photographs", source="Rout et al. (ICLR 2025)", version=2)
-class EditPhotographs(ShowsPhotographs, Edit):
+class EditPhotographs(ShowsPhotographs, Edit, DeclaresVerdictRules):
     """Text-guided image editing with a pre-trained Flux or Stable Diffusion 3 pipeline, given by ``--model``.
 
     Replication r uses image r of ten that come with scikit-learn and scikit-image, or of ``--images``. ``similarity``
@@ -96,6 +97,10 @@ class EditPhotographs(ShowsPhotographs, Edit):
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
         """Return whether the images are the user's, which may be transparent."""
         return bool(parameters["images"])
+
+    def _declare_verdict_rules(self) -> VerdictRules:
+        remark = "No verdict, because no metric reads the prompt, and an unedited copy has the highest similarity"
+        return VerdictRules(can_judge=False, remark=f"{remark}: look at the images in the report")
 
     def check(self) -> None:
         """Check that the pipeline exists, is usable, has the declared digest and supports the image size."""

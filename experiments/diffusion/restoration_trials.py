@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
+from bandits.analysis.results.trials.verdict_rules import DeclaresVerdictRules, VerdictRules
 from bandits.neural.methods.diffusion.restorers import BUILT_IN, Restorer
 from bandits.neural.methods.registration import MethodTrial, require_entry
 from bandits.registry import Entry
@@ -40,7 +41,7 @@ def has_fractional_stride(parameters: Mapping[str, Any]) -> bool:
     return bool(1000 % max(parameters["steps"], 1))
 
 
-class Restore(MethodTrial):
+class Restore(MethodTrial, DeclaresVerdictRules):
     """Base class that validates and stores the parameters that the trials share.
 
     Args:
@@ -67,6 +68,9 @@ class Restore(MethodTrial):
     def control(self) -> bool:
         """Whether the method is a control, which gives a floor or a bound on quality."""
         return self.restorer.control
+
+    def _declare_verdict_rules(self) -> VerdictRules:
+        return VerdictRules(is_bound=self.restorer.needs in ("truth", "posterior"))
 
     @classmethod
     def accept_entry(cls, entry: Entry) -> Restorer | None:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, ClassVar
 import numpy as np
 
 from bandits import agent, checks, environment, register_trial
+from bandits.analysis.results.trials.verdict_rules import DeclaresVerdictRules, VerdictRules
 from bandits.io.store.driver_files import reading_from
 from bandits.scheduler.settings import Settings
 from bandits.simulation.cell import Cell
@@ -31,7 +32,7 @@ _SUSPECTS = 4  # instances of a class that look worst after the first pass
 
 
 @register_trial("sampling_rule", source="after Zhang, Jain and Jamieson (2020)")
-class SamplingRule:
+class SamplingRule(DeclaresVerdictRules):
     """Learning to actively learn: logs the worst-case simple regret of a sampling rule in four classes of difficulty.
 
     Every rule plays as an agent, on Bernoulli instances that no training has seen. The worst instance of a class is
@@ -84,6 +85,9 @@ class SamplingRule:
     def control(self) -> bool:
         """Whether the method is "specialists": a control, since no practical rule knows the class."""
         return self.method == "specialists"
+
+    def _declare_verdict_rules(self) -> VerdictRules:
+        return VerdictRules(is_bound=self.control)
 
     def run(self, batch: Batch) -> None:
         """Train the rule if the method is learned, and log the regrets."""

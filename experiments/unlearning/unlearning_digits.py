@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
+from bandits.analysis.results.trials.verdict_rules import DeclaresVerdictRules, VerdictRules
 from bandits.errors import BadParameter
 from bandits.neural.methods.unlearning.methods import UnlearningTrial
 
@@ -25,7 +26,7 @@ _N_TRAIN, _N_TEST, _PIXELS = 2000, 500, 256  # training images, test images, pix
 _MAX_TEST = 2000
 
 
-class _OnDigits(UnlearningTrial):
+class _OnDigits(UnlearningTrial, DeclaresVerdictRules):
     """Base class of both trials."""
 
     gpus: ClassVar = 0.25
@@ -95,6 +96,9 @@ class _OnDigits(UnlearningTrial):
     def control(self) -> bool:
         """Whether this is the control, which never saw the forget set."""
         return self.method.name == "oracle"
+
+    def _declare_verdict_rules(self) -> VerdictRules:
+        return VerdictRules(is_bound=self.control)
 
     def run(self, batch: Batch) -> None:
         """Train, unlearn, and log the metrics."""

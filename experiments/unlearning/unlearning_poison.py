@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, ClassVar
 
 from bandits import checks, register_trial
+from bandits.analysis.results.trials.verdict_rules import DeclaresVerdictRules, VerdictRules
 from bandits.neural.methods.unlearning.methods import UnlearningTrial
 
 if TYPE_CHECKING:
@@ -21,7 +22,7 @@ _KEPT, _POISONED = 50, 5
 
 
 @register_trial("unlearning_poison", source="Block et al. (2025), data poisoning")
-class UnlearningPoison(UnlearningTrial):
+class UnlearningPoison(UnlearningTrial, DeclaresVerdictRules):
     """Machine unlearning of poisoned points in a regression on a sine: logs the error against sin x.
 
     The network fits y = sin x at 50 points and y = 1.5 at 5 others, which must then be forgotten. Despite its name, the
@@ -64,6 +65,9 @@ class UnlearningPoison(UnlearningTrial):
     def control(self) -> bool:
         """Whether the method is a control that never sees the poisoned points."""
         return self.method.name in ("oracle", "zero")
+
+    def _declare_verdict_rules(self) -> VerdictRules:
+        return VerdictRules(is_bound=self.method.name == "oracle")
 
     def run(self, batch: Batch) -> None:
         """Log the ``largest_error`` and the root mean square error (``mean_error``) on a grid.

@@ -9,6 +9,7 @@ from numbers import Real
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from bandits import checks, register_trial
+from bandits.analysis.results.trials.verdict_rules import DeclaresVerdictRules, VerdictRules
 from bandits.errors import BadParameter
 from bandits.neural.errors import NumericalError
 from bandits.neural.methods.unlearning.methods import Method, UnlearningTrial, candidates
@@ -36,7 +37,7 @@ class _AdaptedModel(NamedTuple):
 
 
 @register_trial("unlearning_text", source="after Block et al. (2025); this project's own check on language models")
-class UnlearningText(ReadsText, UnlearningTrial):
+class UnlearningText(ReadsText, UnlearningTrial, DeclaresVerdictRules):
     """Machine unlearning of passages from a LoRA adapter: logs its distance from one that never saw them.
 
     ``memory`` is how much better the adapter predicts the forgotten passages than new passages. ``harm`` is how much
@@ -115,6 +116,9 @@ class UnlearningText(ReadsText, UnlearningTrial):
     def control(self) -> bool:
         """Whether this is a control, which does nothing or never saw the forget set."""
         return self.method in self._controls
+
+    def _declare_verdict_rules(self) -> VerdictRules:
+        return VerdictRules(is_bound=self.method == "oracle")
 
     def check(self) -> None:
         """Also refuse a model without a language modelling head, and a text that is too short."""
