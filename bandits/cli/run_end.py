@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -14,6 +14,7 @@ from ..analysis.results.caveats import list_caveats
 from ..errors import NotLogged
 from ..io.store.run_folder import RunFolder
 from ..runs import Run
+from ..runs.result_files import expand_paths
 from ..shell import shell_quote
 from ..simulation.cell import LeftOut, format_skipped_pairs
 from ..text.terminal import print_json, remark, say
@@ -55,6 +56,8 @@ def conclude_run(
         remedy = f"the command that began the run, with --out {shell_quote(finished.place)}"
     remedy = remedy or f"bandits resume {shell_quote(finished.place)}{sequential_flag}"
 
+    if display.quiet:
+        _print_trial_warnings(finished, record.notes)
     if finished.lost is not None:
         remark(f"error: {finished.lost}; finished parts are kept. Continue with: {remedy}")
     elif finished.interrupted:
@@ -81,7 +84,7 @@ def conclude_run(
         if record.agent_tuning is not None:
             summary["tuning"] = record.agent_tuning
         if paths := record.result_files:
-            summary["files"] = [f"{finished.place}/files/{path}" for path in paths]
+            summary["files"] = [f"{finished.place}/files/{path}" for path in expand_paths(paths)]
         if figure_files:
             summary["figures"] = figure_files
         print_json(summary | dict(more or {}))
@@ -99,6 +102,14 @@ def conclude_run(
         raise typer.Exit(130)
     if finished.interrupted or finished.failures:
         raise typer.Exit(1)
+
+
+def _print_trial_warnings(run: Run, notes: Sequence[str]) -> None:
+    """Print the notes of trials, such as that samples have diverged. Without ``--quiet``, the progress shows them."""
+    labels = tuple(cell.label for cell in run.cells if "trial" in cell.names)
+    for note in notes:
+        if note.startswith(labels):
+            remark(note)
 
 
 def _print_results(run: Run, *, is_search: bool) -> None:
