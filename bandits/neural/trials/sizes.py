@@ -12,6 +12,7 @@ from ...text.wording import count
 from ..devices import choose_device
 from ..experiment import NeuralExperiment
 from .cells import TrialCell
+from .tuning_settings import find_method_trial
 
 _MAX_NAMED = 4  # changed parameters that the notice names before it says "and N more"
 
@@ -66,7 +67,18 @@ def choose_size(
     reason = "no GPU is visible: " if lacks_gpu else ""
     if lacks_gpu and settings.cluster_gpus is not None:
         reason = "the cluster has no GPU (--device cuda waits for one): "
-    return chosen, f"{reason}{experiment.name} runs on the CPU {size}"
+    notice = f"{reason}{experiment.name} runs on the CPU {size}"
+    return chosen, "\nwarning: ".join([notice, *_list_memory_warnings(chosen)])
+
+
+def _list_memory_warnings(experiment: NeuralExperiment) -> list[str]:
+    """Return the trials' warnings of too little memory, each once."""
+    warnings = []
+    for spec in experiment.trials:
+        with suppress(UsageError):  # planning reports a wrong trial
+            if find_method_trial(spec):
+                warnings.append(spec.build()._describe_cpu_memory())
+    return list(filter(None, dict.fromkeys(warnings)))
 
 
 def _list_reductions(full_size: NeuralExperiment, small: NeuralExperiment) -> list[str]:

@@ -21,7 +21,8 @@ def sdedit(flow: Flow, image: Tensor, noise: Noise, *, strength: float = 0.6) ->
         flow: Network, times and conditions.
         image: Images, or their latents.
         noise: One stream per sample.
-        strength: Time to start from: 0 changes nothing, 1 forgets the image.
+        strength: Time to start from: 0 changes nothing, 1 forgets the image. In diffusers, the strength is a share of
+            the steps instead, whose times are shifted towards noise.
     """
     checks.within("strength", strength, "[0, 1]")
     return flow.sample(torch.lerp(image, noise.normal(*image.shape[1:]), strength), top=strength)

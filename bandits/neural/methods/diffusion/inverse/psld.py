@@ -10,10 +10,11 @@ noisy one.
 
 Provenance: follows the authors' code; the theorems were not read in the paper's text.
 
-Three things differ by default. The authors add fresh noise to the predicted measurement in every step:
+Four things differ by default. The authors add fresh noise to the predicted measurement in every step:
 ``renoise_prediction`` does so. Where A^T is no inverse, as of a blur or of averages, their operators have something
 else in its place, such as the identity: an operator whose ``pinv`` is that, with ``projection="pinv"``, gives their
-numbers. And their measurements have noise at hidden pixels, which ours do not.
+numbers. Their measurements have noise at hidden pixels, which ours do not. And after inpainting, they paste the true
+image's known pixels into the result: ``paste`` does so with the measured pixels.
 
 References:
     [1] Rout et al., "Solving Linear Inverse Problems Provably via Posterior Sampling with Latent Diffusion Models",
