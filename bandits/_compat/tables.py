@@ -50,6 +50,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "cli.tools": _in(".commands", "abtest bench bound choose clicks list_") | _in("cli.installation", "doctor"),
     "cli.typed_numbers": _in("cli.signatures", with_whole_numbers="for_typer"),
     "errors": _in("errors", place_in="location_in", place_of="location_of", with_place="with_location"),
+    "experiments.diffusion.sampling_trials": _in("experiments.diffusion.sampling_pipeline", "SamplePipeline"),
     "experiments.peft.meta_lora_text": _in(".methods", METHODS="TEXT_METHODS"),
     "neural.methods.diffusion.noise_search.rewards": _in(".methods", "OWN_REWARDS"),
     "neural.methods.diffusion.restorers": _in(".methods", "CLASSICAL OPERATORS OWN OWN_OPERATORS PIXEL TAKES"),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import former_version
+from bandits.errors import warn_at_caller
 from bandits.registry import lookup
 from bandits.simulation.specs import Spec
 
@@ -14,13 +15,18 @@ from .noise_trials import NoiseDigits, NoisePipeline
 from .photographs import RestorePhotographs
 from .restoration_trials import Restore, RestoreMixture
 from .restore_images import RestoreDigits, RestoreMnist
-from .sampling_trials import SampleMixture, SamplePipeline
+from .sampling_pipeline import SamplePipeline
+from .sampling_trials import SampleMixture, Sampling
 from .style_photographs import StylePhotographs
 
 if TYPE_CHECKING:
+    from numpy.typing import ArrayLike
     from torch import Tensor
 
+    from bandits.neural.batch import Batch
+    from bandits.neural.methods.diffusion.denoisers import OwnDenoiser
     from bandits.neural.methods.diffusion.inverse.operators import SpectralOp
+    from bandits.neural.methods.diffusion.models.network import Network
     from bandits.neural.methods.diffusion.models.sampler import Restored
     from bandits.neural.noise import Noise
     from bandits.neural.pipelines.schedule import Schedule
@@ -115,15 +121,69 @@ class NoisePipelineV1(_SampleWithWholeStrides, NoisePipeline):
     """The sampler starts below the noisiest index unless the steps divide the number of indices."""
 
 
+class _JudgedByStudy(Sampling):
+    """No metric of the user decides."""
+
+    def _find_deciding_metric(self) -> None:
+        return None
+
+
+class _JudgedByQuality(_JudgedByStudy):
+    """The quality of the samples also decides under guidance, where guidance rules count as solvers."""
+
+    @property
+    def headline(self) -> tuple[str, ...]:
+        return (self._quality, "ode_error")
+
+    def _is_guidance_rule(self, network: Network) -> bool:
+        return network.has_paired and not network.guided
+
+
+@former_version(2, last_release="0.11.0")
+class SampleMixtureV2(SampleMixture, _JudgedByStudy):
+    """The user's metrics never decide the verdict or the tuning."""
+
+
 @former_version(1, last_release="0.10.0")
-class SampleMixtureV1(SampleMixture):
+class SampleMixtureV1(SampleMixture, _JudgedByQuality):
     """The class is two separate Gaussians, so every scale has the same target, and ``distance`` judges all methods."""
 
-    _is_version_1: ClassVar = True
+    def _has_soft_class(self) -> bool:
+        return False
 
 
-@former_version(1, last_release="0.10.0")
-class SamplePipelineV1(SamplePipeline):
+class _WithIndependentImages(SamplePipeline):
+    """Each replication draws its own real images. A denoiser's weights are not frozen, which may change rounding."""
+
+    def _wrap_denoiser(self, denoiser: OwnDenoiser) -> Any:
+        from bandits.neural.methods.diffusion.models.noise_levels import DenoiserEps
+
+        return DenoiserEps(denoiser, freezes=False)
+
+    def _take_real_images(self, batch: Batch, n_images: int) -> list[int]:
+        return batch.noise("reference").permutation(n_images)[0, : self.samples].tolist()
+
+
+@former_version(2, of=SamplePipeline, last_release="0.11.0")
+class SamplePipelineV2(_WithIndependentImages, _JudgedByStudy):
+    """The user's metrics never decide, and the pooled KID may pair a real image with itself."""
+
+    def check(self) -> None:
+        """Also warn of the bias."""
+        super().check()
+        if self.judge and self.images:
+            warn_at_caller(
+                "the pooled KID of release 0.11.0 pairs real images with themselves, and is too high by the same "
+                "amount for all methods: start a new run without a pin for the unbiased KID"
+            )
+
+
+@former_version(1, of=SamplePipeline, last_release="0.10.0")
+class SamplePipelineV1(_WithIndependentImages, _JudgedByQuality):
     """Every model starts at its last noise level, KID is a mean over replications, and judges all methods."""
 
-    _is_version_1: ClassVar = True
+    def _choose_start(self, pipeline: Any) -> Any:
+        return pipeline
+
+    def _save_features(self, batch: Batch, features: ArrayLike) -> None:
+        """Store no features, so that nothing is pooled."""

@@ -85,6 +85,10 @@ class ModelCache:
             )
         return model
 
+    def holds(self, key: Hashable, device: torch.device) -> bool:
+        """Return whether `get` would return a model without loading it."""
+        return (key, str(device)) in self._models
+
     @contextmanager
     def restoring(self, replications: int, outside: tuple[type, ...] = ()) -> Iterator[None]:
         """Run a batch, then undo all changes to the models that the batch used, even after a failure.

@@ -106,6 +106,7 @@ class Snapshot:
         return (
             any(not _are_identical(_list_items(container), items) for container, items in self._contents)
             or any(state.tensor.requires_grad != state.requires_grad for state in self.tensors)
+            or any(type(module) is not kind for module, kind in self._classes)
             or self.trained()
         )
 

@@ -18,12 +18,13 @@ from bandits.analysis.results.trials.claims import evaluate_claim
 from bandits.analysis.results.trials.variants import name_variants
 from bandits.cli.agent_names import choose_trials
 from bandits.errors import BadParameter
-from bandits.experiments.diffusion import sampling_study, sampling_trials
+from bandits.experiments.diffusion import sampling_kid, sampling_study
 from bandits.neural.batch import Batch
 from bandits.neural.methods.diffusion.denoisers import register_denoiser, register_metric
 from bandits.neural.methods.diffusion.inverse.cosine_mixture import SoftClassMixture
 from bandits.neural.methods.diffusion.inverse.restoration import Chains
-from bandits.neural.methods.diffusion.models.network import REFERENCES, run_scheduler
+from bandits.neural.methods.diffusion.models import shared_results
+from bandits.neural.methods.diffusion.models.network import run_scheduler
 from bandits.neural.methods.diffusion.samplers import register_sampler
 from bandits.neural.noise import Noise
 from bandits.neural.trials.cells import TrialCell
@@ -343,14 +344,14 @@ def test_cached_references_change_no_result():
     cached = [measure("unipc", **task) for task in tasks]
 
     for task, expected in zip(tasks, cached, strict=True):
-        REFERENCES.clear()
+        shared_results._open_store.cache_clear()
         assert measure("unipc", **task) == expected
 
 
 @pytest.fixture
 def colour_judge(monkeypatch):
     """KID on the mean colours of images."""
-    monkeypatch.setattr(sampling_trials, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
+    monkeypatch.setattr(sampling_kid, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
 
 
 def test_kid_pools_all_samples_and_all_samples_lie_in_one_folder(tmp_path, colour_judge, monkeypatch):
@@ -407,7 +408,7 @@ def test_vit_classifier_judges_by_its_class_token_and_a_masked_autoencoder_is_re
     def black_images(x, sigma):
         return 0 * x - 1
 
-    features = sampling_trials.load_feature_extractor(str(tmp_path / "vit"))(images)
+    features = sampling_kid.load_feature_extractor(str(tmp_path / "vit"))(images)
 
     expected = classifier.vit(torch.from_numpy(images) / 255).last_hidden_state[:, 0]
     assert np.allclose(features, expected.detach(), atol=1e-5)

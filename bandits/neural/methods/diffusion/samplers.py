@@ -81,7 +81,8 @@ def register_sampler(function: Any = None, *, setup: Callable[..., Any] | None =
         function: The sampler.
         setup: A one-off set-up outside the budget, such as a calibration, as in ``@register_sampler(setup=fit)``. It
             takes the sampler's arguments, with other noise, and the sampler finds its result in ``network.prepared``.
-            Its evaluations are logged as ``setup_evaluations``.
+            Its evaluations are logged as ``setup_evaluations``. A set-up that changes the network, by weights or hooks,
+            runs again in each replication.
 
     Returns:
         The function, unchanged; or a decorator, if no function is given.

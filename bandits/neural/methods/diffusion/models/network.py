@@ -18,14 +18,12 @@ import torch
 from torch import Tensor
 
 from bandits import checks
-from bandits.neural.errors import ScheduleError
+from bandits.neural.errors import ScheduleError, ShapeError
 from bandits.neural.pipelines.schedule import Schedule, respace
-from bandits.neural.trials.model_cache import ModelCache
 
 from ..samplers import SPACINGS, check_scheduler_options, find_scheduler_class
 from .interfaces import EpsModel
 
-REFERENCES = ModelCache(limit=2**28)  # fine solutions; in the cache of models, a large pipeline would evict them
 _RHO = 7  # the exponent of Karras et al.
 _MIN_BETA = 1e-5  # schedulers compute in float32, where a smaller beta would make two noise levels equal
 _MAX_STRIDE = 1.02  # DDIM rounds its stride down. Up to this ratio, that matters less than the error of its method
@@ -40,6 +38,7 @@ class Network:
         spacing: The spacing of `sigmas` and `run_scheduler`.
         unet: A pipeline's UNet, for hooks; None if there is none. Direct calls are not counted.
         prepared: What the sampler's ``setup`` has returned; None without one.
+        prompts: The prompt of each sample; empty if all samples share their condition.
         evaluated: Number of samples that have passed the model.
         has_paired: Whether `pair` was called, which makes the sampler a guidance rule.
         after_pass: Is called after each pass, and may raise an error.
@@ -55,6 +54,7 @@ class Network:
         self.spacing = "trailing"
         self.unet = getattr(model, "unet", None)
         self.prepared: Any = None
+        self.prompts: tuple[str, ...] = ()
         self.evaluated = 0
         self.has_paired = False
         self.after_pass: Callable[[], None] = lambda: None
@@ -115,6 +115,12 @@ class Network:
         return float(np.interp(math.log(sigma), self._log_sigmas, self._indices))
 
     def _evaluate(self, z: Tensor, t: Tensor | float, cond: Any) -> Tensor:
+        if self.prompts and self.scale and len(z) != len(self.prompts):
+            raise ShapeError(
+                f"each of the {len(self.prompts)} samples has its own prompt, but the network got {len(z)} samples: "
+                "pass all samples in each call, in their order"
+            )
+
         times = t if isinstance(t, Tensor) else z.new_full((), t, dtype=torch.float64)
         z = z.view_as(z)  # only gradients through the model reach this view, of any order
         eps = self._model.eps(z, times.expand(len(z)), cond)

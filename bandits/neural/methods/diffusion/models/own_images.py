@@ -245,9 +245,15 @@ def load_photographs(
     Raises:
         BadParameter, UsageError: The images are missing, or a file is not an image.
     """
+    return load_squares(open_images(location), numbers, side, channels, background=background)
+
+
+def load_squares(
+    source: Pictures, numbers: Sequence[int], side: int, channels: int, *, background: str | None = "white"
+) -> Tensor:
+    """Load images of an open source, as `load_photographs` does."""
     from PIL import Image, ImageOps
 
-    source = open_images(location)
     images = []
     for number in numbers:
         image = normalise_image(source.picture(number % len(source)), f"image {number}", channels, background)
