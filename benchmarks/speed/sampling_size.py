@@ -1,4 +1,4 @@
-"""CPU time and peak memory of ``bandits run`` and ``bandits show`` for the study ``sampling``, on Linux.
+"""CPU time and peak memory of ``bandits run`` and ``bandits show`` for the study ``sampling``.
 
     python benchmarks/speed/sampling_size.py SAMPLES [FOLDER]
 
@@ -9,15 +9,15 @@ the judge cost almost nothing, so the figures are the study's own overhead. This
 from __future__ import annotations
 
 import json
-import os
-import subprocess
 import sys
 import tempfile
-from concurrent.futures import ProcessPoolExecutor
+import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import numpy as np
+import psutil
 
 from bandits.neural.methods.diffusion.denoisers import register_denoiser
 
@@ -48,18 +48,25 @@ def save_inputs(folder: Path, samples: int) -> None:
 
 
 def measure_command(*arguments: str) -> None:
-    """Run a command of bandits, and print its CPU time and the peak memory of its largest process."""
-    with subprocess.Popen([sys.executable, "-m", "bandits", *arguments]) as process:
-        _, status, usage = os.wait4(process.pid, 0)
-    if status:
+    """Run a command of bandits, and print the CPU time and the peak resident memory of all its processes."""
+    command = psutil.Popen([sys.executable, "-m", "bandits", *arguments])
+    seconds = {}
+    peak = 0
+    while command.poll() is None:
+        with suppress(psutil.NoSuchProcess):
+            processes = [command, *command.children(recursive=True)]
+            seconds |= {process.pid: sum(process.cpu_times()[:2]) for process in processes}
+            peak = max(peak, sum(process.memory_info().rss for process in processes))
+        time.sleep(0.5)
+
+    if command.returncode:
         sys.exit(f"bandits {arguments[0]} has failed")
-    print(f"{arguments[0]}: {usage.ru_utime + usage.ru_stime:.1f} s, {usage.ru_maxrss * 1024 / 1e9:.2f} GB", flush=True)
+    print(f"{arguments[0]}: {sum(seconds.values()):.0f} s, {peak / 1e9:.2f} GB", flush=True)
 
 
 def main(samples: int, folder: Path) -> None:
     """Measure both commands."""
-    with ProcessPoolExecutor(1) as pool:  # a command's peak memory would start at the size of this process
-        pool.submit(save_inputs, folder, samples).result()
+    save_inputs(folder, samples)
 
     parameters = {"judge": folder / "judge", "samples": BATCH, "fine": 0, "keep_samples": "true"}
     options = [f"--set=*.{name}={value}" for name, value in parameters.items()]
