@@ -51,6 +51,7 @@ class BroadcastThompson(Broadcast):
         """Draw from the posteriors of bounded rewards, (N, K, B)."""
         pulls = self.pulls.reshape(-1, self._stream.size)
         successes = (self.reward_sum.reshape(pulls.shape) - self._low * pulls) / self._width
+        successes = np.clip(successes, 0.0, pulls)  # a false reward may lie outside the interval
         return self._stream.betas(t, 1.0 + successes, 1.0 + pulls - successes).reshape(self.pulls.shape)
 
     def _draw_normals(self, t: int, sd: FloatArray, is_available: BoolArray) -> FloatArray:

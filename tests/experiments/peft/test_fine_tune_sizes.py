@@ -196,5 +196,5 @@ def test_other_folders_with_the_same_subfolders_get_a_question_except_in_a_store
 
     with pytest.raises(BadParameter, match=r"cat and dog hold the same subfolders.*objective=classification"):
         spec.build().check()
-    for answered in (spec.with_parameters(objective="classification"), stored):
+    for answered in (spec.with_parameters(objective="classification"), stored, spec.pin("0.11.0")):
         assert answered.build()._load_task().classes == ["cat", "dog"]
