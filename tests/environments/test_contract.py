@@ -126,7 +126,8 @@ def test_parameter_of_the_wrong_type_is_refused_by_name(spec: Spec):
 
     for name in spec.parameters:
         is_mapping = name in hints and str(hints[name].annotation).startswith("Mapping")
-        with pytest.raises(BadParameter, match=rf"\b{name} must be "):
+        cause = "has a weight that is empty" if name in ("graph", "network") else "must be "  # a dict of neighbours
+        with pytest.raises(BadParameter, match=rf"\b{name} {cause}"):
             _ = spec.with_parameters(**{name: ["a list"] if is_mapping else {"an": {"odd": None}}}).parameters
 
 

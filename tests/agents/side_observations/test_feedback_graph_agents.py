@@ -53,7 +53,7 @@ def test_bound_is_lai_robbins_without_edges_and_lower_with_edges():
 def test_invalid_means_and_edge_weights_are_rejected():
     with pytest.raises(BadParameter, match="is not a probability"):
         environment("bernoulli_side_observations", means=[0.5, 1.5], graph="full").build(Streams(0, 2))
-    with pytest.raises(BadParameter, match=r"weights='ignore'\.$"):
+    with pytest.raises(BadParameter, match=r"weights='probability' .* or 'ignore'\.$"):
         environment("bernoulli_side_observations", graph=nx.karate_club_graph()).build(Streams(0, 2))
 
 

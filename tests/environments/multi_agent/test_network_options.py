@@ -36,7 +36,7 @@ def test_weights_without_a_meaning_are_strengths_with_a_warning():
 
 
 @pytest.mark.parametrize(
-    ("network", "weights", "message"), [("ring", "ignore", "leave it out"), (LATENCIES, "sigma", "'ignore' or")]
+    ("network", "weights", "message"), [("ring", "ignore", "leave it out"), (LATENCIES, "sigma", "'strength' or")]
 )
 def test_invalid_weights_are_rejected(network, weights, message):
     with pytest.raises(BanditsError, match=message):

@@ -268,7 +268,7 @@ def find_primary_metric(log: TrialRecords, variants: Sequence[Variant]) -> tuple
 
 def direction(metric: str, variants: Sequence[Variant]) -> str | None:
     """Return whether "larger" or "smaller" is better; None if the metric's direction is unknown."""
-    if any(variant.first.data_parameter for variant in variants):
+    if SUBSET_MARK in metric and any(variant.first.data_parameter for variant in variants):
         metric = metric.partition(SUBSET_MARK)[0]
     if any(metric in variant.first.larger_is_better for variant in variants):
         return "larger"
