@@ -186,6 +186,7 @@ VALID_PROBES = {
 }
 # Any string is valid here: check() finds out later whether the model or file exists.
 VALID_PROBES |= {name: ["a"] for name in ("model", "weights", "images_digest", "prompt", "text", "text_digest")}
+VALID_PROBES |= {"prompts": [[1], []]}
 # fine_tune hashes its text when it is declared, and a run chooses its rate.
 OWN_VALID_PROBES = {("fine_tune", "text"): [], ("fine_tune", "lr"): [None, 2.5], ("fine_tune", "head_lr"): [2.5]}
 OWN_VALID_PROBES |= {("fine_tune", "epochs"): [None, 2.5], ("fine_tune", "weight_decay"): [2.5]}
