@@ -309,6 +309,8 @@ def test_learners_of_a_bandit_have_equal_means_for_equal_contexts(name, example)
         make_team(inner, 2).build(Streams(5, 4))
     except BanditsError:
         pytest.skip("the layer refuses this environment")
+    if inner.build(Streams(5, 4)).problem.n_learners is not None:
+        pytest.skip("coupled learners share one environment, so there are no copies to compare")
     first = LearnerStreams(Streams(5, 4), 1, 1)
     other = LearnerStreams(Streams(5, 4), 1, 3)
     if inner.build(first).problem.context is not None:
