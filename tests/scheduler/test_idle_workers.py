@@ -11,7 +11,7 @@ from bandits.simulation.job import SimulationJob
 COINS = environment("bernoulli", means=[0.6, 0.5])
 
 
-def list_task_sizes(seconds, workers, replications=30, least_if_idle=3, ray_cores=0):
+def list_task_sizes(seconds, workers, replications=30, least_if_idle=3, ray_cores=0, at_once=0):
     """Return the sizes of the tasks of cells whose replications take these seconds. The oldest task ends first."""
     agents = [agent("ucb1", c=1.0 + number) for number in range(len(seconds))]
     study = Experiment(name="n", environments=[COINS], agents=agents, horizon=100, replications=replications)
@@ -24,7 +24,7 @@ def list_task_sizes(seconds, workers, replications=30, least_if_idle=3, ray_core
     sizes = []
     while task := queue.next(workers):
         sizes.append(task.count)
-        if len(queue.running) == (ray_cores or workers):
+        if len(queue.running) == (at_once or ray_cores or workers):
             oldest, _ = next(iter(queue.running.values()))
             queue.settle(Result(oldest, b"rows", seconds=oldest.count * queue.forecast.seconds[oldest.job.key]))
     return sizes
@@ -34,6 +34,10 @@ def test_each_worker_gets_one_piece_of_a_lone_cell():
     assert list_task_sizes([7.3], workers=8) == [4] * 6 + [3] * 2
     assert list_task_sizes([7.3], workers=2, replications=31) == [16, 15]
     assert list_task_sizes([7.3], workers=1) == [30]
+
+
+def test_rest_of_a_divided_cell_is_not_divided_again():
+    assert list_task_sizes([7.3], workers=3, replications=36, at_once=1) == [12] * 3
 
 
 def test_long_cell_is_split_beside_short_cells():
