@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import former_version
+from bandits.analysis.results.trials.kid import KID_BIAS
 from bandits.errors import warn_at_caller
 from bandits.registry import lookup
 from bandits.simulation.specs import Spec
@@ -172,10 +173,7 @@ class SamplePipelineV2(_WithIndependentImages, _JudgedByStudy):
         """Also warn of the bias."""
         super().check()
         if self.judge and self.images:
-            warn_at_caller(
-                "the pooled KID of release 0.11.0 pairs real images with themselves, and is too high by the same "
-                "amount for all methods: start a new run without a pin for the unbiased KID"
-            )
+            warn_at_caller(KID_BIAS)
 
 
 @former_version(1, of=SamplePipeline, last_release="0.10.0")

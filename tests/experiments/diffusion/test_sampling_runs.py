@@ -285,6 +285,22 @@ def test_kid_is_computed_again_only_for_other_samples(tmp_path, monkeypatch):
     assert sorted(taken[:9]) == list(range(9))
 
 
+@pytest.mark.filterwarnings("default:the pooled KID")
+@pytest.mark.parametrize(("release", "has_images", "count"), [("0.11.0", 1, 1), ("0.11.0", 0, 0), ("0.12.0", 1, 0)])
+def test_stored_run_warns_once_of_a_biased_kid(bandits, monkeypatch, release, has_images, count):
+    register_denoiser(shape=(3, 2, 2))(grey)
+    monkeypatch.setattr(sampling_kid, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
+    np.save("real.npy", np.random.default_rng(0).integers(0, 256, (9, 3, 2, 2), np.uint8))
+    task = SMALL | {"model": "grey", "judge": "colours"} | ({"images": "real.npy"} if has_images else {})
+    trials = [trial("sample_pipeline", method=name, **task).pin(release) for name in ("ddim", "euler")]
+    run(NeuralExperiment(name="study", trials=trials, replications=3), "run", settings=Settings("serial", debug=True))
+
+    result = bandits("show", "run")
+
+    assert "kid" in result.out
+    assert " ".join(result.err.split()).count("pairs real images with themselves") == count
+
+
 def test_quiet_run_warns_of_divergence_and_lists_its_samples_as_a_range(bandits, monkeypatch):
     @register_denoiser(shape=(1, 2, 2))
     def glaring(x, sigma):

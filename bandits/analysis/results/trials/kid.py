@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import io
 from collections.abc import Callable, Iterable
-from itertools import combinations_with_replacement, product
+from itertools import combinations_with_replacement, islice, product
 
 import numpy as np
 import pyarrow as pa
@@ -18,6 +18,10 @@ from ....numerics.arrays import FloatArray, IntArray
 KID = "kid"
 KID_FEATURES = "kid_features.npy"  # a replication's file: the features of its samples and of the reference, (2, n, d)
 KID_IMAGES = "kid_images.npy"  # likewise: the numbers of the real images that are the reference, (n,)
+KID_BIAS = (
+    "the pooled KID of release 0.11.0 pairs real images with themselves, and is too high by the same amount for all "
+    "methods: start a new run without a pin for the unbiased KID"
+)
 _BLOCK = 2048  # rows of the kernel matrix in memory
 _TILE = 256  # side of the pooled kernel matrix's tiles, which fit into the processor's cache
 
@@ -76,6 +80,11 @@ def pool_kid(saved_tables: Iterable[pa.Table], replications: IntArray) -> FloatA
         return _pool_pairs(x, y, len(positions))
     _, distinct = np.unique([images[replication] for replication in positions], return_index=True)
     return _pool_two_samples(x, y if len(distinct) == len(y) else y[distinct], len(positions))
+
+
+def has_image_numbers(saved_tables: Iterable[pa.Table]) -> bool:
+    """Return whether a trial has stored which real images it took. Without the numbers, repeats cannot be removed."""
+    return any(KID_IMAGES in table["name"].to_pylist() for table in islice(saved_tables, 1))
 
 
 def _pool_pairs(x: FloatArray, y: FloatArray, replications: int) -> FloatArray:
