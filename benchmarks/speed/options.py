@@ -13,6 +13,7 @@ import warnings
 from typing import Any, NamedTuple
 
 import numpy as np
+import pandas as pd
 
 from bandits import Experiment, Feedback, Problem, Streams, environment, register_environment
 from bandits.errors import UsageError
@@ -61,6 +62,8 @@ def name_options(**values: Any) -> dict[str, dict[str, Any]]:
 
 COINS = environment("bernoulli", means=MEANS)
 LINEAR = environment("linear", n_arms=K, n_features=5)
+GAUSSIAN = environment("gaussian_side_observations", means=MEANS, graph="cycle")
+TABLE = pd.DataFrame(np.random.default_rng(0).random((500, 5)), columns=list("abcde")).assign(label=np.arange(500) % K)
 OWN_ARMS = {"of": environment("lacking_arm"), "per_bandit": {"lacks": list(range(K))}}
 COMMON = {
     "constant `delay`": {"delay": 10},
@@ -78,6 +81,8 @@ SETTINGS = {
             **name_options(prior="uniform", self_loops=False, edge_probability=0.7),
             "a graph for each replication": {"graph": "random", "density": 0.2, "draw": "each"},
             "`graphs`": {"graph": None, "graphs": ["cycle", "star"]},
+            "Gaussian arms": GAUSSIAN,
+            "Gaussian arms and `noise_factor`": GAUSSIAN.with_parameters(noise_factor=2.0),
             "layer `graph_feedback`": environment("graph_feedback", of=COINS, graph="cycle"),
             **COMMON,
         },
@@ -89,7 +94,7 @@ SETTINGS = {
         {
             **name_options(n_bandits=2, network="ring", active_links=0.5, peers=3, message_delay=3, loss=0.1),
             **name_options(budget=500, away=[[0, 100, 900]], splits=[[100, 900, 4]], malicious=[0], own_share=0.5),
-            **name_options(arrival="random", activity=0.5, joins=list(range(1, 50 * K, 50))),
+            **name_options(arrival="random", activity=0.5, joins=list(range(1, 50 * K, 50)), max_exchanges=3),
             "a server": {"network": "server"},
             "a graph for each replication": {"network": "erdos_renyi", "edge_probability": 0.5, "draw": "each"},
             "own arms": OWN_ARMS,
@@ -104,6 +109,7 @@ SETTINGS = {
         {
             **name_options(features="cube", fixed=True, shared=True, disjoint=True, link="logistic"),
             "layer `graph_feedback`": environment("graph_feedback", of=LINEAR, graph="cycle"),
+            "a table, in `classification`": environment("classification", data=TABLE, label="label"),
             "arriving learners": environment("multi_agent", of=LINEAR, n_learners=K, arrival="random"),
             **COMMON,
         },
