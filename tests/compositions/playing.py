@@ -77,7 +77,8 @@ def list_layers(case):
     if case.has_graph_layer:
         layers["graph_feedback"] = {"graph": make_graph(case)}
     if case.unequal_edges:
-        layers["graph_feedback"]["edge_probability"] = EDGE_PROBABILITIES
+        labelled = pd.DataFrame(EDGE_PROBABILITIES, index=ARM_NAMES, columns=ARM_NAMES)
+        layers["graph_feedback"]["edge_probability"] = labelled if case.graph == "named" else EDGE_PROBABILITIES
     if case.structure:
         layers["structured"] = {"features": np.eye(N_ARMS)} if case.structure == "features" else {"high": 9.0}
     if case.learners:
