@@ -12,8 +12,6 @@ from ..text.terminal import say
 
 # The core settings lead every list. In experiments/, side_observations is called side_information.
 _LEADING_FOLDERS = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
-# The environment that the guide to a setting begins with leads its row in the overview, where the alphabet would not.
-_MAIN_ENVIRONMENTS = ("gaussian_side_observations", "collaborative", "linear", "bernoulli", "ranking", "mdp")
 _COLUMN_WIDTH = 40  # characters in a list of names, so that the overview fits 100 columns
 
 # The agents that the guides to the core settings recommend, each with its use
@@ -90,7 +88,7 @@ def print_overview(kinds: Mapping[str, Kind]) -> None:
     """Print one screen: the settings with their agents and environments, the plug-ins, and how to see more."""
     all_agents = [entry for entry in listed_entries("agent") if entry.built_in]
     environments = [entry for entry in listed_entries("environment") if entry.built_in]
-    environments.sort(key=lambda entry: entry.name not in _MAIN_ENVIRONMENTS)
+    environments.sort(key=lambda entry: not vars(entry.user_class).get("_leads_setting"))  # never inherited
     rows = []
     for setting, agents in group_by_setting(all_agents).items():
         environment_names = [e.name for e in environments if e.folder == agents[0].folder or get_setting(e) == setting]

@@ -48,6 +48,7 @@ class Ranking(Lists):
         stays: For "several": the probability that the user continues after a click at each position.
     """
 
+    _leads_setting = True
     examples: ClassVar[Sequence[Mapping[str, Any]]] = (
         {"attraction": [0.3, 0.2, 0.1, 0.1], "n_places": 2},
         {"attraction": [0.3, 0.2, 0.1, 0.1], "n_places": 2, "clicks": "several", "stays": [0.5, 0.7]},

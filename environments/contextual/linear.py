@@ -63,6 +63,7 @@ class Linear(Arms):
         link: "identity", or "logistic" for rewards 0 and 1 whose log odds are linear.
     """
 
+    _leads_setting = True
     examples: ClassVar[Sequence[Mapping[str, Any]]] = (
         {"n_arms": 4, "n_features": 3},
         {"features": [[1.0, 0.0], [0.6, 0.8], [0.0, 1.0]], "parameter": [0.3, 0.4], "sd": [0.5, 1.0, 0.2]},

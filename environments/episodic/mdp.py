@@ -68,6 +68,7 @@ class MDP(BaseEnvironment):
         episode: Episode length H, in rounds. Each episode begins in state 0.
     """
 
+    _leads_setting = True
     examples: ClassVar[Sequence[Mapping[str, Any]]] = (
         {"transitions": [[[0.5, 0.5], [0.1, 0.9]], [[0.8, 0.2], [0.3, 0.7]]], "rewards": [[0.4, 0.1], [0.9, 0.8]]},
         {"transitions": [[[0.5, 0.5]], [[0.8, 0.2]]], "rewards": [[0.3], [0.6]], "episode": 3},

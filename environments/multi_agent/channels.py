@@ -43,6 +43,7 @@ class Channels(BaseEnvironment):
         prior: Draw the means of each replication, as in `bernoulli`.
     """
 
+    _has_collisions = True
     regret_is_gap = False  # only the sum of regrets over players is a gap
     examples = (
         {"n_players": 2, "means": [0.9, 0.8, 0.7]},

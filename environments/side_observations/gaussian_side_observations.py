@@ -102,6 +102,7 @@ class GaussianSideObservations(GraphBandit):
             "normal" (mean 0, sd 1) or "normal:5,2". The log has each instance's lower bound in ``bound_constant``.
     """
 
+    _leads_setting = True
     examples = (
         {"means": [0.5, 0.2, 0.1], "sigma": [[1.0, 0.5, "inf"], [2.0, 1.0, 0.0], [None, 0.7, 1.5]]},
         {"means": [0.2, 0.5, 0.4, 0.3], "graph": [[0, 1], [1, 2, 3]], "sigma": 0.5},

@@ -64,6 +64,7 @@ class Bernoulli(SteadyArms):
             over a fifth of the arms.
     """
 
+    _leads_setting = True
     examples = ({"means": [0.9, 0.8, 0.5]}, {"prior": "uniform", "n_arms": 4})
     _parameter_axes = Axes(means="arm")
     resolve = resolve_labels

@@ -14,6 +14,7 @@ from bandits.errors import AssumptionWarning, UsageError
 from bandits.registry import entries
 from bandits.runs import start
 from bandits.scheduler import Settings
+from bandits.simulation.cells.assumptions.facts import InstanceFacts
 from bandits.simulation.cells.assumptions.table import ALL_LEARNERS, TABLE
 from laws.instances import PATH, Change, Totals, add_cycle, build_federation, build_graph, build_trap, build_treatments
 from laws.verdicts import AGENTS, judge, read_notes
@@ -67,6 +68,29 @@ def test_note_names_the_breach_and_the_remedy(instance, player, words):
     (note,) = read_notes(instance, player)
 
     assert words in note
+
+
+@pytest.mark.parametrize(
+    ("instance", "player", "attribute"),
+    [(CHANNELS, "ucb1", "_has_collisions"), (build_federation(Change(), 0.3), "centralised", "_takes_own_share")],
+)
+def test_note_follows_the_declaration_of_a_built_in_class(instance, player, attribute, monkeypatch):
+    built_in = instance.entries[0].target
+    users_class = type("Mine", (built_in,), {"__module__": __name__, attribute: True})
+
+    assert read_notes(instance, player)
+    assert not read_notes(environment(users_class, **instance.given), player)
+
+    monkeypatch.setattr(built_in, attribute, False)
+    assert not read_notes(instance, player)
+
+
+def test_facts_cover_the_rewards_of_learners_that_join_late():
+    arms = environment("gaussian", means=[5.0, 7.0], sd=0.1)
+    team = environment("multi_agent", of=arms, n_learners=3, activity=0.3, joins=[1, 400, 400])
+    (cell,) = Experiment(name="late", environments=[team], agents=["ucb1"], horizon=500, replications=2).cells()
+
+    assert InstanceFacts(cell, cell.build_sample().problem).mean == pytest.approx(6.0, abs=0.05)
 
 
 @pytest.mark.parametrize(
