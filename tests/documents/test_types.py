@@ -1,4 +1,4 @@
-"""Editors and mypy know the public names in a clone, and accept the programs of the first pages."""
+"""With a clone installed, editors and mypy know the public names, also in a folder of the user's."""
 
 import dataclasses
 import inspect
@@ -58,8 +58,9 @@ def test_mypy_accepts_the_first_pages_and_finds_misspelt_names(tmp_path):
     for name, text in programs.items():  # the project's settings share the cache of `make types`, but are strict
         (tmp_path / name).write_text(f"{text}# mypy: allow-untyped-defs, allow-incomplete-defs, allow-untyped-calls\n")
 
-    command = [sys.executable, "-m", "mypy", *(tmp_path / name for name in programs)]
-    output = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout
+    settings = ["--config-file", ROOT / "pyproject.toml", "--cache-dir", ROOT / ".mypy_cache"]
+    command = [sys.executable, "-m", "mypy", *settings, *programs]
+    output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False).stdout
 
     errors = set(re.findall(r"(\w+\.py):(\d+): error", output))
     assert errors == {("mistakes.py", str(line)) for line in range(1, 6)}, output
