@@ -29,6 +29,7 @@ from typing import Literal
 import numpy as np
 
 from bandits import checks, register_environment
+from bandits.environment_facts import Facts
 from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, Problem
@@ -59,7 +60,7 @@ class MisspecifiedLinear(Arms):
         sd: Standard deviation of the noise, one number or one per arm.
     """
 
-    _has_unavoidable_loss = True
+    _facts = Facts(has_unavoidable_loss=True)
     examples = (
         {"n_arms": 6, "n_features": 4, "sparsity": 2, "sd": 0.1},
         {"features": [[1.0, 0.0], [0.6, 0.8], [-0.6, 0.8]], "adversary": "hide_best", "epsilon": 0.05, "sd": 0.2},

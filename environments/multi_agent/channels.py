@@ -21,6 +21,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from bandits import checks, register_environment
+from bandits.environment_facts import Facts
 from bandits.numerics.arrays import empty
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
@@ -43,7 +44,7 @@ class Channels(BaseEnvironment):
         prior: Draw the means of each replication, as in `bernoulli`.
     """
 
-    _has_collisions = True
+    _facts = Facts(has_collisions=True)
     regret_is_gap = False  # only the sum of regrets over players is a gap
     examples = (
         {"n_players": 2, "means": [0.9, 0.8, 0.7]},

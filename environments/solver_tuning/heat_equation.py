@@ -34,6 +34,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from bandits import checks, register_environment
+from bandits.environment_facts import Facts
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
@@ -57,7 +58,7 @@ class HeatEquation(BaseEnvironment):
         cap: Largest number of iterations. A system that needs more costs ``cap`` and is recorded as unsolved.
     """
 
-    _changes_over_time = True
+    _facts = Facts(changes_over_time=True)
     examples = (
         {"points": 5, "omegas": [1.0, 1.5, 0.0], "offset": 2000, "dt": 0.0171},
         {"points": 4, "omegas": [1.3], "offset": 900, "cap": 6, "dt": 0.0171},

@@ -36,6 +36,7 @@ from typing import Literal
 import numpy as np
 
 from bandits import checks, register_environment
+from bandits.environment_facts import Facts
 from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import NORMAL_TABLE, Key, block, box_muller
 from bandits.numerics.streams import Streams
@@ -97,7 +98,7 @@ class Relaxation(BaseEnvironment):
         cap: Largest number of iterations. A system that needs more is recorded as unsolved.
     """
 
-    _has_unavoidable_loss = True
+    _facts = Facts(has_unavoidable_loss=True)
     examples = (
         {"variance": "low", "points": 3, "omegas": [1.0, 1.3, 1.7], "lowest": -0.5, "interval": [-0.5, 0.3]},
         {"points": 4, "omegas": [1.3, 0.4, 1.96], "tolerance": 1e-4, "cap": 40},

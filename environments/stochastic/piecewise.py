@@ -12,6 +12,7 @@ from typing import Literal
 import numpy as np
 
 from bandits import register_environment
+from bandits.environment_facts import Facts
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 
@@ -34,7 +35,7 @@ class Piecewise(Arms):
         sd: Standard deviation of Gaussian noise, one number or one per arm.
     """
 
-    _changes_over_time = True
+    _facts = Facts(changes_over_time=True)
     examples = (
         {"means": [[0.9, 0.1], [0.1, 0.9]], "starts": [1, 20]},
         {"means": [[1.0, 0.0, 0.5], [0.0, 1.0, 0.5]], "starts": [1, 7], "rewards": "gaussian", "sd": 0.5},

@@ -10,6 +10,7 @@ import pytest
 
 from bandits import Experiment, Streams, agent, environment, load, run, simulate
 from bandits.cli import main
+from bandits.environment_facts import Facts
 from bandits.errors import AssumptionWarning, UsageError
 from bandits.registry import entries
 from bandits.runs import start
@@ -72,16 +73,16 @@ def test_note_names_the_breach_and_the_remedy(instance, player, words):
 
 @pytest.mark.parametrize(
     ("instance", "player", "attribute"),
-    [(CHANNELS, "ucb1", "_has_collisions"), (build_federation(Change(), 0.3), "centralised", "_takes_own_share")],
+    [(CHANNELS, "ucb1", "has_collisions"), (build_federation(Change(), 0.3), "centralised", "takes_own_share")],
 )
 def test_note_follows_the_declaration_of_a_built_in_class(instance, player, attribute, monkeypatch):
     built_in = instance.entries[0].target
-    users_class = type("Mine", (built_in,), {"__module__": __name__, attribute: True})
+    users_class = type("Mine", (built_in,), {"__module__": __name__, "_facts": Facts(**{attribute: True})})
 
     assert read_notes(instance, player)
     assert not read_notes(environment(users_class, **instance.given), player)
 
-    monkeypatch.setattr(built_in, attribute, False)
+    monkeypatch.setattr(built_in, "_facts", Facts())
     assert not read_notes(instance, player)
 
 

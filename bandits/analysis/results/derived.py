@@ -66,7 +66,7 @@ def find_derivation(cell: CellInfo, column: str, is_stored: Callable[[str], bool
 def _count_honest_learners(cell: CellInfo) -> int:
     if cell.n_learners is None:
         return 1
-    if cell.find_declaration("_takes_malicious_learners"):
+    if cell.facts.takes_malicious_learners:
         return cell.n_learners - len(set(cell.environment_parameters.get("malicious") or ()))
     return cell.n_learners
 
