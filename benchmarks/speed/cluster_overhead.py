@@ -22,7 +22,7 @@ from bandits.runs import start, verify
 from bandits.scheduler import Settings, task_queue
 from bandits.scheduler.progress import SilentProgress
 
-sys.path.insert(0, str(Path(__file__).parents[2] / "tests"))
+sys.path.insert(0, str(Path(__file__).parents[2] / "tests" / "helpers"))
 from ray_nodes import QUIET, Nodes
 
 NODES = int(sys.argv[1]) if sys.argv[1:] else max(1, min(4, (os.cpu_count() or 1) - 1))

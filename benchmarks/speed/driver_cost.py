@@ -100,7 +100,7 @@ def measure(name: str, address: str, cluster: int) -> None:
 
 
 if __name__ == "__main__":
-    sys.path.insert(0, str(Path(__file__).parents[2] / "tests"))
+    sys.path.insert(0, str(Path(__file__).parents[2] / "tests" / "helpers"))
     from driver_cost import NappingJob  # under a name that the workers can import
     from ray_nodes import QUIET, Nodes
 

@@ -23,7 +23,7 @@ TESTS = {
         ("agents/best_arm/lucb.py", ["tests/agents/best_arm/test_best_arm.py"]),
         ("bandits/io/store/parts.py", ["tests/runs/test_merge.py"]),
         ("tests/cli/test_moss.py", ["tests/cli/test_moss.py"]),
-        ("docs/make_site.py", []),
+        ("docs/_scripts/make_site.py", []),
     ],
 )
 def test_changed_file_selects_the_nearest_tests(changed, expected):

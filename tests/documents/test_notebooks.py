@@ -16,7 +16,7 @@ every_notebook = pytest.mark.parametrize("path", make_notebooks.NOTEBOOKS, ids=l
 
 @every_notebook
 def test_notebook_reproduces_the_stored_outputs(path, tmp_path, monkeypatch):
-    """On failure, run ``python docs/make_notebooks.py`` and commit the result."""
+    """On failure, run ``python docs/_scripts/make_notebooks.py`` and commit the result."""
     monkeypatch.chdir(tmp_path)
 
     for cell, outputs in make_notebooks.execute(json.loads(path.read_text())):

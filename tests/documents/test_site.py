@@ -87,7 +87,7 @@ def test_agent_page_has_a_guide_link_provenance_and_references():
 @pytest.mark.slow
 @pytest.mark.parametrize("entry", [entry for entry in ENTRIES if entry.name != NEEDS_DOWNLOAD], ids=lambda e: e.name)
 def test_example_of_a_page_runs_without_a_warning(entry, tmp_path, monkeypatch, capsys):
-    """On failure, give the name a suitable study in docs/example_calls.py."""
+    """On failure, give the name a suitable study in docs/_scripts/example_calls.py."""
     if entry.name in PACKAGES:
         pytest.importorskip(PACKAGES[entry.name])
     monkeypatch.chdir(tmp_path)

@@ -37,7 +37,7 @@ def test_stub_has_every_name_that_python_finds(folder):
     modules = re.findall(r"^from (\S+) import \*", stub, flags=re.M)
     names = {name for module in modules for name in import_module(f"bandits.{module}").__all__}
 
-    assert stub == format_stub(folder), "run python docs/make_reference.py"
+    assert stub == format_stub(folder), "run python docs/_scripts/make_reference.py"
     assert names == set(import_module(f"bandits.{folder}").__all__)
 
 

@@ -1,4 +1,4 @@
-"""Write docs/reference/ from docstrings: part of `make docs`, or ``python docs/make_reference.py``.
+"""Write docs/reference/ from docstrings: part of `make docs`, or ``python docs/_scripts/make_reference.py``.
 
 One page for each kind of thing that is registered, one for the Python interface, one for the command line. Each exists
 twice: `lists` makes the pages that are committed, with the names that ``bandits`` exports in full and a line for each

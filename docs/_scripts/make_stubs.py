@@ -11,7 +11,7 @@ from bandits.checkout import FOLDERS, PACKAGE
 from bandits.registry import _scan_folder
 
 HEADER = """\
-# Written by `python docs/make_reference.py`. Modules may share a name, such as EXPERIMENT.
+# Written by `python docs/_scripts/make_reference.py`. Modules may share a name, such as EXPERIMENT.
 # mypy: disable-error-code=assignment
 """
 

@@ -1,4 +1,4 @@
-"""Redraw the figures of guides: ``python docs/make_figures.py docs/tutorial.md [PAGE ...]``.
+"""Redraw the figures of guides: ``python docs/_scripts/make_figures.py docs/tutorial.md [PAGE ...]``.
 
 A page's snippets run at full size in an empty folder. A figure that they save there replaces the figure of the same
 name in docs/figures/, if the page shows that figure.
@@ -13,7 +13,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests" / "helpers"))
 
 import snippets  # type: ignore[import-not-found]  # found through the path above
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-REFERENCE = Path(__file__).resolve().parent / "reference"
+REFERENCE = Path(__file__).resolve().parents[1] / "reference"
 
 SECTIONS = {  # the contents of each page; a page that is missing here is listed under "Other pages"
     "Catalogue and API": {
@@ -71,7 +71,7 @@ def index_page() -> str:
 
     blocks = [
         "# Reference",
-        "<!-- Written by docs/make_reference.py, from docs/reference_index.py. -->",
+        "<!-- Written by docs/_scripts/make_reference.py, from docs/_scripts/reference_index.py. -->",
         "Use these pages to look up a name, a format or a rule. To learn a topic, read its [guide](../README.md).",
     ]
     for title, pages in SECTIONS.items():

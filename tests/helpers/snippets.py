@@ -34,7 +34,7 @@ from bandits import registry
 from bandits.cli import main
 from bandits.io.plugins import files as plugins
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 GENERATED = {"README", "agents", "command-line", "environments", "experiments", "python", "trials"}
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 DOCUMENTS += [page for page in sorted((ROOT / "docs/reference").glob("*.md")) if page.stem not in GENERATED]

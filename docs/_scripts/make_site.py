@@ -1,4 +1,4 @@
-"""Build the documentation site: `make docs`, or ``python docs/make_site.py``.
+"""Build the documentation site: `make docs`, or ``python docs/_scripts/make_site.py``.
 
 The pages are those of docs/, as they are read beside the code. Made here is what only the site needs: the navigation,
 from the headings and links of docs/README.md, a page for each agent, environment and example, and a page for each file
@@ -26,7 +26,7 @@ from reference_index import REFERENCE
 
 from bandits.cli.catalogue import group_by_setting
 
-DOCS = Path(__file__).resolve().parent
+DOCS = Path(__file__).resolve().parents[1]
 ROOT = DOCS.parent
 BUILD = ROOT / "build"
 RENAMED_PAGES = {ROOT / "README.md": Path("README.md"), DOCS / "README.md": Path("contents.md")}  # the first is home

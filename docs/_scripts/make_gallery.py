@@ -1,4 +1,4 @@
-"""Write docs/gallery.md and its thumbnails: ``python docs/make_gallery.py [SCRIPT ...]``.
+"""Write docs/gallery.md and its thumbnails: ``python docs/_scripts/make_gallery.py [SCRIPT ...]``.
 
 Without arguments, the command takes a few seconds, and makes the thumbnails from the existing figures. Scripts of
 docs/examples/ that you name are run first, and their figure and output are saved in docs/examples/output/.
@@ -23,7 +23,7 @@ from docstrings import anchor, prose
 from PIL import Image, ImageOps
 from PIL.PngImagePlugin import PngInfo
 
-DOCS = Path(__file__).resolve().parent
+DOCS = Path(__file__).resolve().parents[1]
 GALLERY = DOCS / "gallery.md"
 EXAMPLES = DOCS / "examples"
 OUTPUT = EXAMPLES / "output"
@@ -71,7 +71,9 @@ class Card:
             return self.source
         above, found, _ = (DOCS / self.source).read_text().partition(f"figures/{self.shows})")
         if not found:
-            raise ValueError(f"{self.source} does not show {self.shows}: correct its card in docs/make_gallery.py")
+            raise ValueError(
+                f"{self.source} does not show {self.shows}: correct its card in docs/_scripts/make_gallery.py"
+            )
         headings = re.findall(r"^##+ (.*)", above, flags=re.M)
         return f"{self.source}#{anchor(headings[-1])}" if headings else self.source
 
@@ -151,7 +153,7 @@ SCRIPTS = {DOCS / card.source: card for card in CARDS if not card.shows}
 INTRODUCTION = """\
 # Gallery
 
-<!-- Written by docs/make_gallery.py. -->
+<!-- Written by docs/_scripts/make_gallery.py. -->
 
 Each picture leads to the code or command that draws it. A *script* is a complete study in one file: copy the file, run
 it with `python`, and change it into your own study. The other pictures lead to a section of the manual."""

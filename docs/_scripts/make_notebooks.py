@@ -1,4 +1,4 @@
-"""Execute docs/notebooks and store what their cells show: ``python docs/make_notebooks.py``.
+"""Execute docs/notebooks and store what their cells show: ``python docs/_scripts/make_notebooks.py``.
 
 A notebook is JSON. What a cell shows is what it prints, and its last value as the value shows itself: that needs no
 Jupyter, so the tests execute notebooks, too, and say when stored outputs are out of date.
@@ -19,7 +19,7 @@ from typing import Any
 
 __all__ = ["NOTEBOOKS", "execute", "main"]
 
-NOTEBOOKS = sorted((Path(__file__).parent / "notebooks").glob("*.ipynb"))
+NOTEBOOKS = sorted((Path(__file__).parents[1] / "notebooks").glob("*.ipynb"))
 SHOWN = {"text/html": "_repr_html_", "image/png": "_repr_png_"}
 
 
