@@ -200,6 +200,31 @@ def test_each_kept_image_has_its_listed_prompt(condition, tmp_path):
             assert np.asarray(Image.open(folder / row["file_name"])).mean() == 2 * int(row["prompt"])
 
 
+@pytest.mark.parametrize(
+    ("shape", "prompts"), [((2,), {"prompts": ["ox", "a", "bird"]}), ((1, 2, 2), {"prompt": "ox"})]
+)
+def test_metric_gets_the_prompts_of_its_samples(shape, prompts, tmp_path):
+    @register_denoiser(shape=shape)
+    def length(x, sigma, prompt):
+        return 0 * x + len(prompt) / 10
+
+    @register_metric
+    def mismatch(samples, texts):
+        return max((sample - len(text) / 10).abs().max() for sample, text in zip(samples, texts, strict=True))
+
+    @register_metric
+    def optional(samples, prompts=7):
+        return prompts
+
+    log = play(tmp_path / "run", ["ddim"], model="length", scale=1.0, metric=["mismatch", "optional"], **prompts)
+
+    assert log.last(log.trials[0], "mismatch") == pytest.approx({0: 0, 1: 0, 2: 0}, abs=0.02)
+    assert log.last(log.trials[0], "optional")[0] == 7
+    for spec in (trial("sample_mixture"), trial("sample_pipeline", model="length", judge="")):
+        with pytest.raises(BadParameter, match="the samples have none"):
+            spec.with_parameters(metric="mismatch").build().check()
+
+
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:some samples lie far outside")
 @pytest.mark.parametrize("make", [tiny, tiny_xl])
