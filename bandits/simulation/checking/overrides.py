@@ -1,22 +1,66 @@
-"""Detection of overrides without effect: a built-in agent inherits some methods that it never calls."""
+"""Detection of overrides without effect: methods that a parent never calls, and other spellings of hooks."""
 
 from __future__ import annotations
 
 import inspect
 from collections.abc import Iterator
 from contextlib import suppress
+from difflib import get_close_matches
 from types import FunctionType
 
 from ... import interfaces
 from ...errors import BadParameter
 from ...fast_paths import is_built_in
 from ...protocol import method
-from .used_names import list_functions, list_names
+from ..plain.roles import METHOD_SYNONYMS
+from .used_names import is_package_code, list_functions, list_names
 
 # The methods that the engine calls. `index` is left out: only figures call it directly, which changes no result.
 _OPTIONAL = {name for protocol in vars(interfaces).values() for name in getattr(protocol, "__abstractmethods__", ())}
 _INTERNAL = {"is_capturable", "lanes_for", "learns_all", "learn_all"}
 _ENTRY_POINTS = {"__init__", "act", "update", *_OPTIONAL, *_INTERNAL} - {"index"}
+
+# The names of hooks in plain classes and in other libraries
+_SYNONYMS = {
+    **METHOD_SYNONYMS,
+    "act": ("select_arm", *METHOD_SYNONYMS["select_arm"]),
+    "index": ("compute_index",),
+    "step": ("pull", "train_step", "training_step"),
+    "make_optimiser": ("build_optimizer", "configure_optimizers", "create_optimizer", "get_optimizer"),
+}
+_MIN_SIMILARITY = 0.9  # allows one missing letter in six, or one wrong letter in ten
+
+
+def list_unused_hooks(cls: object) -> list[str]:
+    """Return a warning for each method of a user's class that nothing calls, and that respells an inherited hook."""
+    if not isinstance(cls, type):  # a factory function
+        return []
+
+    owners = {name: base for base in reversed(cls.__mro__) for name in vars(base)}
+    inherited = {name for base in filter(is_package_code, cls.__mro__) for name in vars(base)}
+    methods = [name for name, base in owners.items() if name[0] != "_" and any(list_functions(vars(base)[name]))]
+    hooks = [name for name in methods if name in (inherited or METHOD_SYNONYMS) and callable(getattr(cls, name))]
+
+    lines = []
+    for name in sorted({*methods} - inherited - _ENTRY_POINTS):
+        parents = cls.__mro__[cls.__mro__.index(owners[name]) + 1 :]
+        spellings = {
+            _normalise(spelling): hook
+            for hook in hooks
+            for spelling in (hook, *_SYNONYMS.get(hook, ()))
+            if owners[hook] in parents
+        }
+        for spelling in get_close_matches(_normalise(name), spellings, 1, _MIN_SIMILARITY):
+            hook = spellings[spelling]
+            used_names = set(_list_names(vars(owners[name])[name], set()))
+            wraps_hook = hook in used_names and "super" not in used_names  # for the user's own calls
+            if not wraps_hook and name not in _find_reachable_names(cls, {name}):
+                lines.append(f"{cls.__name__}.{name} is never called, so the inherited {hook} runs: override {hook}")
+    return lines
+
+
+def _normalise(name: str) -> str:
+    return name.lower().replace("_", "").replace("z", "s")
 
 
 def check_overrides(agent: object) -> None:
