@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Protocol
 from ... import checks
 from ...analysis.results.trials.variants import LISTS
 from ...behaviour import Behaviour
-from ...errors import BadParameter, BanditsError, did_you_mean, in_one_line
+from ...errors import BadParameter, BanditsError, did_you_mean, with_user_line
 from ...interfaces import supports
 from ...registry import lookup
 from ...simulation.specs import Spec, compute_key, to_json_data
@@ -167,7 +167,7 @@ class TrialCell:
         except BanditsError as error:
             raise type(error)(f"trial {self.label} needs a model, but {error}") from error
         except (Exception, SystemExit) as error:
-            raise BadParameter(f"trial {self.label}: needs() raised an error: {in_one_line(error)}") from error
+            raise BadParameter(f"trial {self.label}: needs() raised an error: {with_user_line(error)}") from error
 
     @property
     def takes_batches(self) -> bool:
@@ -236,7 +236,7 @@ def read_trial_properties(trial: Spec) -> dict[str, Any]:
     try:
         declared = {name: getattr(instance, name) for name in (*LISTS, *_SCALAR_PROPERTIES) if hasattr(target, name)}
     except Exception as error:
-        raise BadParameter(f"{where} reading one of its attributes raised an error: {in_one_line(error)}") from error
+        raise BadParameter(f"{where} reading one of its attributes raised an error: {with_user_line(error)}") from error
 
     lists: dict[str, Any] = {name: _check_names(where, name, declared.pop(name, ())) for name in LISTS}
     for name in ("pooled", "task"):

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from ...errors import in_one_line
+from ...errors import with_user_line
 from ...registry import listeners
 
 if TYPE_CHECKING:
@@ -77,4 +77,4 @@ class Listeners:
             yield
         except Exception as error:
             if self._listeners.pop(name, None) is not None:
-                self._notes.append(f"listener '{name}' raised an error and was disabled: {in_one_line(error)}")
+                self._notes.append(f"listener '{name}' raised an error and was disabled: {with_user_line(error)}")
