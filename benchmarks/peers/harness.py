@@ -72,9 +72,7 @@ def play_linear(
 def measure(
     package: str, plays: dict[str, Play], *, version: str = "", workers: str = "", notes: dict[str, str] | None = None
 ) -> None:
-    """Print one line of JSON for each algorithm; with the argument "first" only play a little of the first one.
-
-    Other arguments name the algorithms to measure.
+    """Print one line of JSON for each algorithm. Command-line arguments name the algorithms to measure.
 
     Args:
         package: Name on the package index.
@@ -83,9 +81,6 @@ def measure(
         workers: Algorithm to play with one and with two worker processes; none if the package has no workers.
         notes: What is different from the textbook, by algorithm.
     """
-    if sys.argv[1:] == ["first"]:
-        next(iter(plays.values()))(1, 1000, 0, 1)
-        return
     for name, play in plays.items():
         if sys.argv[1:] and name not in sys.argv[1:]:
             continue

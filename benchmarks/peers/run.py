@@ -16,10 +16,8 @@ import platform
 import re
 import subprocess
 import sys
-import tempfile
 import tomllib
 from pathlib import Path
-from resource import RUSAGE_CHILDREN, getrusage
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
@@ -53,12 +51,9 @@ def main(names: list[str]) -> None:
 
 
 def look_at(name: str, script: Path) -> Facts:
-    """Install a package and measure it: what its script printed, and the seconds until its first result."""
+    """Install a package, and return the measurements that its script prints."""
     try:
         python = install(name, script)
-        with tempfile.TemporaryDirectory() as empty:
-            first = seconds_of([python, script, "first"], NUMBA_CACHE_DIR=empty)
-            again = seconds_of([python, script, "first"], NUMBA_CACHE_DIR=empty)
         printed = run([python, script])
     except subprocess.CalledProcessError as error:
         reason = (error.stderr or "").strip().splitlines()[-1:]
@@ -68,8 +63,6 @@ def look_at(name: str, script: Path) -> Facts:
     return {
         "package": records[0]["package"],
         "version": records[0]["version"],
-        "first": first,
-        "again": again,
         "workers": next((facts["workers"] for facts in records if "workers" in facts), ""),
         "measured": measured,
     }
@@ -89,35 +82,26 @@ def install(name: str, script: Path) -> str:
     return python
 
 
-def run(command: list[Any], **environment: str) -> str:
+def run(command: list[Any]) -> str:
     """Run a command on one thread, with the harness in reach, and return what it prints."""
-    environment = {**os.environ, "OMP_NUM_THREADS": "1", "PYTHONPATH": f"{HERE}:{ROOT}", **environment}
+    environment = {**os.environ, "OMP_NUM_THREADS": "1", "PYTHONPATH": f"{HERE}:{ROOT}"}
     return subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stdout
-
-
-def seconds_of(command: list[Any], **environment: str) -> float:
-    """CPU seconds of a command, from the start of Python to its end."""
-    before = getrusage(RUSAGE_CHILDREN)
-    run(command, **environment)
-    after = getrusage(RUSAGE_CHILDREN)
-    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
 def page(results: Facts) -> str:
     """The page of results, with new tables."""
     working = {name: facts for name, facts in results["packages"].items() if "failed" not in facts}
     ours = working["bandits"]
-    speeds = [["package", *ALGORITHMS, "first result, CPU s"]]
+    speeds = [["package", *ALGORITHMS]]
     regrets = [["package", *ALGORITHMS, "one and two workers"]]
     wide, notes = [["package", "rounds per CPU second", "regret"]], []
     for facts in sorted(working.values(), key=lambda facts: facts is not ours):
-        title, first, again = f"{facts['package']} {facts['version']}", facts["first"], facts["again"]
+        title = f"{facts['package']} {facts['version']}"
         if WIDE in facts["measured"]:
             wide.append([title, speed(facts, ours, WIDE), regret(facts, ours, WIDE)])
         if not facts["measured"].keys() & ALGORITHMS:
             continue
-        waits = f"{again:.1f}" if first < again + 1 else f"{again:.1f} ({first:.1f} with an empty cache)"
-        speeds.append([title, *(speed(facts, ours, name) for name in ALGORITHMS), waits])
+        speeds.append([title, *(speed(facts, ours, name) for name in ALGORITHMS)])
         regrets.append([title, *(regret(facts, ours, name) for name in ALGORITHMS), facts["workers"] or "-"])
         notes += [
             f"- {facts['package']}, {name}: {each['note']}" for name, each in facts["measured"].items() if each["note"]
