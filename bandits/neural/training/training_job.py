@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass
-from pathlib import Path
 from typing import ClassVar
 
 import pyarrow as pa
 
 from ...errors import BanditsError, PlayError
-from ...io.store.cache import cache_folder
 from ...io.store.run_folder import SCHEMA
 from ...registry import lookup
 from ...scheduler.jobs import Estimate, Job, Output, Replayed
 from ..devices import configure_torch, describe, torch_device
 from ..global_state import global_state_kept
+from ..progress_file import ProgressFile
 from ..trials.cells import TrainingCell
 from .declared import resolve_settings
 
@@ -81,13 +79,10 @@ class TrainingJob(Job):
         training = self.cell.training
         cached = self.is_cached()
         try:
-            with configure_torch(device, self.gpus), global_state_kept():
-                model = trained(training.recipe, training.seed, device, self._write_news, **training.settings)
+            with configure_torch(device, self.gpus), global_state_kept(), ProgressFile(self.key) as progress:
+                model = trained(training.recipe, training.seed, device, progress.write, **training.settings)
         except BanditsError as error:
             raise PlayError(f"replication 0: {error}") from error
-        finally:
-            with suppress(OSError):
-                self._news_file.unlink(missing_ok=True)
 
         curve, gates, torch_version = (model.facts[name] for name in ("curve", "gates", "torch"))
         logged = [(step, "loss", loss) for step, loss in curve]
@@ -104,21 +99,9 @@ class TrainingJob(Job):
         }
         return Output(pa.Table.from_pylist(rows, schema=SCHEMA), None, metadata)
 
-    @property
-    def _news_file(self) -> Path:
-        return cache_folder() / "weights" / f"{self.key}.news"
-
-    def _write_news(self, line: str) -> None:
-        with suppress(OSError):  # a disk that is full
-            self._news_file.write_text(line, encoding="utf-8")
-
     def progress_note(self, since: float) -> str | None:
         """Return the training's last progress line, if written on this machine after the Unix time ``since``."""
-        try:
-            fresh = self._news_file.stat().st_mtime >= since
-            return self._news_file.read_text(encoding="utf-8") if fresh else None
-        except OSError:
-            return None
+        return ProgressFile(self.key).read(since)
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Refuse to replay: a training is not run twice."""
