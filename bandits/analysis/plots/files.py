@@ -7,9 +7,10 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, BinaryIO
 
-from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, UsageError, with_location
+from ...errors import BadParameter, BanditsError, NotLogged, UsageError, with_location
+from ...io.store.outputs import open_output
 from ..results.log import Log, load_quietly, load_regret
 from ..results.trial_log import NeuralLog
 from .draw import draw, kinds_for, list_kinds_accepting
@@ -208,29 +209,27 @@ def _draw_and_save(
 
 def _write_figure(figure: Figure, file: Path, dpi: int) -> Path:
     """Write a figure, and make its folder if need be."""
-    try:
-        file.parent.mkdir(parents=True, exist_ok=True)
-        _write_reproducibly(figure, file, dpi)
-    except OSError as error:
-        raise RunFolderError(f"cannot write {file}: {error.strerror}. Choose another --out.") from error
+    with open_output(file) as output:
+        _write_reproducibly(figure, output, file.suffix.lower(), dpi)
     return file
 
 
-def _write_reproducibly(figure: Figure, file: Path, dpi: int) -> None:
+def _write_reproducibly(figure: Figure, file: BinaryIO, suffix: str, dpi: int) -> None:
     """Write a figure without timestamps, and with the caption in the file's metadata."""
-    suffix = file.suffix.lower()
     caption = str(figure.get_label())
     if suffix == ".svg":
-        file.write_text(as_svg(figure, dpi), encoding="utf-8")
+        file.write(as_svg(figure, dpi).encode())
     elif suffix == ".pdf":
         from matplotlib.backends.backend_pdf import FigureCanvasPdf
 
         FigureCanvasPdf(figure)
         _lay_out(figure, 72)
-        figure.savefig(file, dpi=dpi, metadata={"CreationDate": None, "Creator": "bandits", "Title": caption})
+        figure.savefig(
+            file, format="pdf", dpi=dpi, metadata={"CreationDate": None, "Creator": "bandits", "Title": caption}
+        )
     else:
         _lay_out(figure, dpi)
-        figure.savefig(file, dpi=dpi, metadata={"Software": "bandits", "Title": caption})
+        figure.savefig(file, format="png", dpi=dpi, metadata={"Software": "bandits", "Title": caption})
 
 
 def _resolve_figure_path(
