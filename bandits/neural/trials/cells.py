@@ -120,6 +120,7 @@ class TrialCell:
         claimed: Whether the claim of the experiment is about this trial. Not part of the key.
         position: Index among the trials of the experiment. Not part of the key.
         description: Paragraphs on what the trial reads. Not part of the key.
+        doubts: The warnings of planning, which are stored with the trial. Not part of the key.
     """
 
     trial: Spec
@@ -130,6 +131,7 @@ class TrialCell:
     claimed: bool = False
     position: int = field(default=0, compare=False)
     description: Sequence[str] = field(default=(), compare=False)
+    doubts: Sequence[str] = field(default=(), compare=False)
     replays: ClassVar[bool] = True
 
     @property
