@@ -30,6 +30,8 @@ from ._rewards import need_unit_interval
 
 __all__ = ["CountingPolicy", "IndexPolicy", "Tie", "add_reward", "check_prior", "describe_outdated", "update_means"]
 
+_FIRST_ROUNDS = 16  # in which a right index may be undefined, as log(log(log(t))) is
+
 
 @inline
 def add_reward(mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, a: int, b: int, reward: float) -> None:
@@ -160,8 +162,11 @@ class IndexPolicy(ScorePolicy, CapturedKernels):
         return is_built_in(self.index) and is_built_in(self.largest)
 
     def _describe_inconsistency(self, t: int) -> str | None:
-        if not self._unplayed and np.isnan(self._index[self.pulls > 0]).any():
-            return "an arm's index is NaN, so the choice is arbitrary: look for a root of a negative number"
+        is_nan = np.isnan(self._index)
+        if self._unplayed:  # a NaN can keep the other arms unplayed for ever
+            is_nan &= (self.pulls > 1) & (t > _FIRST_ROUNDS)
+        if is_nan.any():
+            return "an arm's index is NaN, so the choice is arbitrary: look for 0 / 0, or a root of a negative number"
         if is_built_in(self.index):
             return self._describe_outdated()
         return None

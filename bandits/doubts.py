@@ -10,12 +10,13 @@ import re
 import sys
 import traceback
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
+from itertools import chain
 from typing import Any
 
-_MAX_DOUBTS = 20  # per block: a user's code may give a different warning in every round
+_MAX_DOUBTS = 20  # per cell: a user's code may give a different warning in every round
 _SHOW_ALWAYS = ("always", None, UserWarning, None, 0)  # an item of `warnings.filters`
 
 _recorded: ContextVar[list[str]] = ContextVar("doubts")
@@ -40,7 +41,7 @@ def record_doubts() -> Iterator[list[str]]:
             show_as_usual(message, category, filename, lineno, *more)
         elif str(message) not in forwarded:
             if category is UserWarning:
-                _add_doubt(doubts, str(message))
+                doubts[:] = join_doubts(doubts, [str(message)])
             with warnings.catch_warnings():
                 warnings.filters = usual_filters
                 warnings.showwarning = show_as_usual
@@ -61,8 +62,8 @@ def record_doubts() -> Iterator[list[str]]:
 
 def note_doubts(*texts: str) -> None:
     """Add doubts to the innermost `record_doubts`, without a Python warning."""
-    for text in texts:
-        _add_doubt(_recorded.get([]), text)
+    doubts = _recorded.get([])
+    doubts[:] = join_doubts(doubts, texts)
 
 
 def mask_numbers(text: str) -> str:
@@ -70,9 +71,12 @@ def mask_numbers(text: str) -> str:
     return re.sub(r"(?<=[\s(\[=])-?\d[\d.,]*(e[-+]?\d+)?", "#", text)
 
 
-def _add_doubt(doubts: list[str], text: str) -> None:
-    if len(doubts) < _MAX_DOUBTS and mask_numbers(text) not in map(mask_numbers, doubts):
-        doubts.append(text)
+def join_doubts(*groups: Iterable[str]) -> list[str]:
+    """Return the doubts of one cell from several sources, each once."""
+    distinct: dict[str, str] = {}
+    for text in chain(*groups):
+        distinct.setdefault(mask_numbers(text), text)
+    return list(distinct.values())[:_MAX_DOUBTS]
 
 
 def _find_module(filename: str) -> str:

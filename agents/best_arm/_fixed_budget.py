@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, fixed_budget
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE
 from bandits.numerics.streams import Streams
@@ -76,6 +76,7 @@ class FixedBudget(Identifier):
         """Return the arm with the largest posterior mean, (B,)."""
         return self.largest(self.posterior_means())
 
+    @fixed_budget
     def answer(self) -> IntArray:
         """Return the leading arm once the budget is spent; -1 before."""
         if self.round >= self.budget and self.recommended[0] < 0:

@@ -26,7 +26,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits import register_agent
+from bandits import fixed_budget, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
@@ -107,6 +107,7 @@ class CorrelatedHalving(Identifier):
         self._action[:] = self.order[(t - 1 - self._starts[phase]) % self._sizes[phase]]
         return self._action
 
+    @fixed_budget
     def answer(self) -> IntArray:
         """Return the best arm of the last phase once that phase is over; -1 before."""
         if self.round >= self._starts[-1] and self.recommended[0] < 0:

@@ -24,7 +24,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits import register_agent
+from bandits import fixed_budget, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE
 from bandits.numerics.streams import Streams
@@ -99,6 +99,7 @@ class SequentialHalving(Identifier):
         self._action[:] = self.order[turn]
         return self._action
 
+    @fixed_budget
     def answer(self) -> IntArray:
         """Return the best arm of the last phase once that phase is over; -1 before."""
         if self._sizes and self.round >= self._ends[-1] and self.recommended[0] < 0:

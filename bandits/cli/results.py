@@ -83,7 +83,7 @@ def show(
         metric_log: Log | MetricLog
         if isinstance(log, Log):
             metric_log = log
-            column = choose_ranking(log, column).metric
+            column = choose_ranking(log, column or _choose_budget_metric(log, at)).metric
         else:
             metric_log = MetricLog(log, choose_metrics(log, column), at)
             column = metric_log.column(None)
@@ -108,6 +108,7 @@ def show(
             print_json(scores.to_dict("records"))
         else:
             print_image_scores(scores)
+        _print_run_notes(log, print_note)
         return
 
     if best is None and by is not None:
@@ -168,8 +169,7 @@ def compare(
     Example: bandits compare results/quickstart-20260101T000000Z --agents ucb1,kl_ucb
     """
     from ..analysis.results.cells import by_environment
-    from ..analysis.results.goals import choose_criterion
-    from ..analysis.results.identification import choose_ranking, do_all_stop
+    from ..analysis.results.identification import choose_ranking, choose_usual_metric, do_all_stop
     from ..analysis.results.linear_regret import note_linear_regret
     from ..analysis.results.log import Log
     from ..analysis.results.pairs import MANY_PAIRS
@@ -185,6 +185,7 @@ def compare(
         if log.search and not as_json and at is None:
             print_search(log, max_rows=0)
         _note_stopped_trials(log, at)
+        _print_run_notes(log, remark)
         if "space" in log.search and not as_json and all(info.replications == 1 for info in log.trials):
             remedy = 'Run the best ones again, or use --by "asha(replications=4)".'
             if log.objectives:
@@ -208,7 +209,7 @@ def compare(
         raise BadParameter("--reference works only with neural runs; for agents, use --agents")
     log = log._split_swept_horizons()
     if do_all_stop(log, log.cells):
-        column = choose_criterion(log.cells, column, all_stop=True).metric
+        column = column or choose_usual_metric(log, log.cells, at)
     column = choose_ranking(log, column).metric
 
     max_pairs = None if all_pairs or as_json else MANY_PAIRS
@@ -225,7 +226,7 @@ def compare(
     _note_missing_intervals(log)
     for line in (*list_assumption_notes(log.cells), *note_linear_regret(log, column, at)):
         remark(line)
-    _print_run_notes(full_log, remark)
+    _print_run_notes(log, remark)
     _note_damaged_files(full_log)
     if as_json:
         tables = {"best": best, "sequential": verdicts}
@@ -285,6 +286,8 @@ def export(
     exact = table not in (PAPER, CURVES) and choose_format(format_, out) in DATA_FORMATS
     other_labels = [text for text in label if text not in parameter_labels]
     log = selection.apply(selection.load(runs), labels=other_labels, exact=exact)
+    if table in (PAPER, "compare", "best"):
+        column = column or _choose_budget_metric(log, at)
     text_or_path = write_table(
         log, table, format_, out, at, column, against=against, label=heading, math=math, band=band
     )
@@ -386,6 +389,7 @@ def plot(
         log = selection.apply(selection.load(run), labels=label)
         say(save_overview(log, log.folders[0].place, out, name=kind[0], style=style))
         _note_damaged_files(log)
+        _print_run_notes(log, remark)
         return
 
     log = load_quietly(run, selection.skip_damaged)
@@ -440,6 +444,16 @@ def watch(
     follow(run, pause=pause)
 
 
+def _choose_budget_metric(log: Log | NeuralLog, at: int | None) -> str | None:
+    """Return the deciding metric of a run on a fixed budget; None for any other run."""
+    from ..analysis.results.identification import choose_usual_metric, is_fixed_budget
+    from ..analysis.results.log import Log
+
+    if isinstance(log, Log) and is_fixed_budget(log, log.cells, at):
+        return choose_usual_metric(log, log.cells, at)
+    return None
+
+
 def _note_stopped_trials(log: Log | NeuralLog, at: int | None) -> None:
     """Say on stderr how many trials of a search are left out."""
     from ..analysis.results.log import Log
@@ -460,9 +474,12 @@ def _note_missing_intervals(log: Log | NeuralLog) -> None:
 
 
 def _print_run_notes(log: Log | NeuralLog, write: Callable[[str], None]) -> None:
-    """Say how the agents were tuned, and whether the user's code has changed since the numbers were made."""
+    """Give the stored warnings, and say how the agents were tuned, and whether the user's code has changed since."""
     from ..analysis.results.caveats import list_caveats
+    from ..analysis.results.stored_warnings import list_warnings
 
+    for line in list_warnings(log.cells, log.folders):
+        write(line)
     for folder in log.folders:
         for line in list_caveats(folder):
             write(line)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -10,7 +10,7 @@ from typing import Any
 
 import typer
 
-from ..analysis.results.caveats import list_caveats
+from ..analysis.results.caveats import list_caveats, read_warnings
 from ..errors import NotLogged
 from ..io.store.run_folder import RunFolder
 from ..runs import Run
@@ -56,8 +56,6 @@ def conclude_run(
         remedy = f"the command that began the run, with --out {shell_quote(finished.place)}"
     remedy = remedy or f"bandits resume {shell_quote(finished.place)}{sequential_flag}"
 
-    if display.quiet:
-        _print_trial_warnings(finished, record.notes)
     if finished.lost is not None:
         remark(f"error: {finished.lost}; finished parts are kept. Continue with: {remedy}")
     elif finished.interrupted:
@@ -65,7 +63,7 @@ def conclude_run(
     if not (finished.interrupted or display.as_json):  # first, so that a figure that fails cannot hide the tables
         _print_results(finished, is_search=is_search)
     elif not finished.interrupted:
-        for line in list_caveats(RunFolder(finished.place)):
+        for line in (*read_warnings(finished.place), *list_caveats(RunFolder(finished.place))):
             remark(line)
 
     report = None
@@ -104,21 +102,13 @@ def conclude_run(
         raise typer.Exit(1)
 
 
-def _print_trial_warnings(run: Run, notes: Sequence[str]) -> None:
-    """Print the notes of trials, such as that samples have diverged. Without ``--quiet``, the progress shows them."""
-    labels = tuple(cell.label for cell in run.cells if "trial" in cell.names)
-    for note in notes:
-        if note.startswith(labels):
-            remark(note)
-
-
 def _print_results(run: Run, *, is_search: bool) -> None:
     """Print the tables of a run or a search, and the run folder's path."""
     if is_search:
         _print_search(run.place)
     else:
         _print_tables(run.place)
-    for line in list_caveats(RunFolder(run.place)):
+    for line in (*read_warnings(run.place), *list_caveats(RunFolder(run.place))):
         say(line)
     say(f"run     {run.place}  ({run.wall_s:.1f} s)")
     if not is_search:
@@ -166,7 +156,7 @@ def _print_tables(path: str) -> None:
         print_verdicts(verdicts)
     if not isinstance(log, Log) and has_column_per_task(log):
         with suppress(NotLogged):  # nothing is finished
-            for line in ("", *str(log.table()).splitlines(), ""):
+            for line in ("", *str(replace(log.table(), warnings=())).splitlines(), ""):
                 say(line)
 
 

@@ -85,7 +85,7 @@ def predict(
 
     settings = settings or Settings()
     progress = progress or SilentProgress()
-    is_neural = experiment.horizon is None
+    is_neural = experiment.is_neural
     measure = measure_trials if is_neural else _measure_simulations
 
     with IsolatedCall.of(settings, progress) as call_isolated:

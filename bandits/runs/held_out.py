@@ -16,7 +16,9 @@ from statistics import fmean
 from typing import Any, Unpack
 
 from ..analysis.results.goals import Criterion, choose_criterion
+from ..analysis.results.identification import choose_usual_metric, do_all_stop, is_fixed_budget
 from ..analysis.results.log import Log, load_regret
+from ..budgets import has_fixed_budget
 from ..errors import BadParameter, NotLogged
 from ..io.store.run_entries import ExtraEntries, TuningEntry
 from ..io.store.run_folder import TUNING, RunFolder
@@ -73,7 +75,9 @@ class Tuning:
                 f"nothing to tune: every agent of '{study.name}' has one setting. Give several with a sweep, such as "
                 '--sweep "ucb1.c=[0.25,1,4]"'
             )
-        if self.metric is None and (best_arm_agents := [spec for spec in candidates if spec.gives_answers]):
+        best_arm_agents = [spec for spec in candidates if spec.gives_answers]
+        is_on_budget = all(has_fixed_budget(spec.entries[0].user_class) for spec in candidates)
+        if self.metric is None and best_arm_agents and not is_on_budget:
             raise BadParameter(
                 f"{best_arm_agents[0].name} identifies the best arm, so regret does not rank its settings: "
                 "name a column, as in 'bandits tune FILE --metric wrong'"
@@ -187,7 +191,12 @@ def _hash_spec(spec: Spec) -> str:
 
 def _choose_metric(log: Log, requested_metric: str | None) -> str:
     """Return the column that ranks the settings."""
-    main_metrics = {part.column() for part in log.by_metric()}
+    main_metrics = {choose_usual_metric(log, part.cells) for part in log.by_metric()}
+    if requested_metric is None and do_all_stop(log, log.cells) and not is_fixed_budget(log, log.cells):
+        raise BadParameter(
+            "some replications have no answer that can be judged, so errors do not rank the settings: name a column "
+            "with 'bandits tune FILE --metric'"
+        )
     if requested_metric is None and len(main_metrics) > 1:
         raise BadParameter(
             f"the environments are judged by {' and '.join(sorted(main_metrics))}, which have no common mean: "

@@ -11,6 +11,7 @@ from typing import Any
 
 from ..analysis.results.caveats import list_caveats
 from ..analysis.results.log import Log, load
+from ..analysis.results.stored_warnings import list_warnings
 from ..errors import BackendLost, BadParameter, PlayError
 from ..io.plugins.sources import is_installed
 from ..io.store.run_folder import RunFolder
@@ -90,9 +91,9 @@ def run(
     if result.tunes is not None:
         raise PlayError(f"no setting was chosen: {result.failures[0]}. Fix the cause, and repeat the call")
 
-    for line in list_caveats(RunFolder(result.place)):
-        remark(line)
     log = load(result.place)
+    for line in (*list_warnings(log.cells, log.folders), *list_caveats(RunFolder(result.place))):
+        remark(line)
     if isinstance(log, Log):
         log._has_warned = are_notes_shown()
     return log

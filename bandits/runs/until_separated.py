@@ -19,6 +19,7 @@ from typing import cast
 
 from ..analysis.results.cells import CellInfo
 from ..analysis.results.goals import choose_criterion
+from ..analysis.results.identification import is_fixed_budget
 from ..analysis.results.log import load_regret
 from ..analysis.results.pairs import pair_differences
 from ..analysis.statistics.intervals import check_level
@@ -219,12 +220,15 @@ def _check_comparable(experiment: Experiment) -> None:
 
 
 def _set_column(rule: StoppingRule, experiment: Experiment, place: str | Path) -> StoppingRule:
-    """Return the rule with the run's deciding metric, which depends on no result."""
-    cells = load_regret(place).cells
+    """Return the rule with the run's deciding metric."""
+    log = load_regret(place)
+    cells = log.cells
     if not Behaviour(experiment.release).sequential_tests_use_leading_metric:
         cells = [replace(cell, metric=None) for cell in cells]
-    all_stop = all(spec.gives_answers for spec in experiment.agents)
-    return replace(rule, column=choose_criterion(cells, all_stop=all_stop).metric)
+    of_answers = None
+    if all(spec.gives_answers for spec in experiment.agents):
+        of_answers = "wrong" if is_fixed_budget(log, cells) else "samples"
+    return replace(rule, column=choose_criterion(cells, of_answers=of_answers).metric)
 
 
 def _record_looks(run: Run, rule: StoppingRule, looks: Sequence[int], *, is_finished: bool = False) -> None:

@@ -27,6 +27,10 @@ class Declaration(Protocol):
         """Number of replications of each cell."""
 
     @property
+    def is_neural(self) -> bool:
+        """Whether the cells are trials, and not agents on environments."""
+
+    @property
     def horizon(self) -> int | None:
         """Number of rounds; None for a neural experiment."""
 

@@ -42,7 +42,7 @@ def pair_line(pair: Mapping[str, Any]) -> str:
     difference = f"{gain} {quantity}; {p_value(pair['p_holm'])}, {sample}"
     if pair["separated"]:
         relation = "better" if pair["judged"] else "lower"
-        return f"{agent} is {relation} than {other} by {difference}"
+        return f"{agent} is {relation} than {other} by {difference}{pair.get('caveat', '')}"
     if math.isinf(pair["replications_90"]):
         return f"{agent} and {other} are not separated: difference {difference}"
     for_80, for_90 = (whole(round_up(pair[f"replications_{power}"])) for power in (80, 90))

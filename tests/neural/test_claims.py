@@ -201,8 +201,11 @@ def test_summary_names_the_methods_that_differ_between_tasks():
         Outcome(task, "psnr", *pair, Gain(2, 1, 3, 0.01, True), pair) for task, pair in zip("rstu", pairs, strict=True)
     ]
 
+    assert summarise_outcomes(outcomes).startswith("Of 4 tasks, ddrm wins 3 and mcg wins 1, ")
+
+    outcomes[1] = Outcome("s", "psnr", *pairs[0], Gain(2, 1, 3, 0.01, True), pairs[0])
     assert summarise_outcomes(outcomes).startswith(
-        "ddrm (on some tasks mcg) is better than dps (on some tasks tikhonov or zero_fill) on 4 of 4 tasks"
+        "ddrm is better than dps (on some tasks tikhonov or zero_fill) on 4 of 4 tasks"
     )
 
 

@@ -103,7 +103,7 @@ def _build_run_command(record: RunRecord) -> str | None:
 
     experiment = entry.target
     try:
-        if record.is_neural != (experiment.horizon is None):
+        if record.is_neural != experiment.is_neural:
             return None
         options = experiment.options_for(record.declaration)
     except (BanditsError, ValueError):

@@ -17,12 +17,18 @@ from ...text.wording import count
 from ..results.cells import by_environment, expand_instances, name_units
 from ..results.goals import choose_criterion
 from ..results.grouping import group_by
-from ..results.identification import answer_tables, explain_default_ranking, select_best_arm_cells
+from ..results.identification import (
+    answer_tables,
+    choose_usual_metric,
+    explain_default_ranking,
+    select_best_arm_cells,
+)
 from ..results.linear_regret import note_linear_regret
 from ..results.log import Log
 from ..results.pairs import MANY_PAIRS
 from ..results.references import select_contenders
 from ..results.several_runs import combine_records
+from ..results.stored_warnings import list_warnings
 from ..results.tables import environment_notes, list_assumption_notes, note_zero_regret
 from ..statistics.comparison import Comparison
 from .about import describe_agents, describe_environment, describe_runs, render_primer
@@ -38,6 +44,7 @@ TABLE_NOTE = (
     "that this agent has the best mean, references such as oracles aside. The probability is above 90 % only where "
     "the agent is separated from all others."
 )
+_QUANTITIES = {"samples": "number of samples", "wrong": "error rate"}
 
 
 def build_page(
@@ -68,11 +75,15 @@ def build_page(
         record = combine_records(runs, finished=finished)
 
     data = chart_data(drawn)
-    summary = _extend_summary(opened, summary)
+    column = choose_usual_metric(opened, opened.cells)
+    if column != opened.column():
+        summary = opened.summary(column=column)
+    summary = _extend_summary(opened, summary, column)
+    pairs = _compare_agents(opened, column)
     # Best-arm agents have their own table.
     stops_early = summary["cell"].isin([cell.key for cell in select_best_arm_cells(opened)])
     results = _render_best_arm_tables(opened) if stops_early.any() else []
-    results += _render_environments(opened, data, summary, stops_early)
+    results += _render_environments(opened, data, summary, stops_early, column, pairs)
     if sweeps:
         results.insert(0, section("Sweeps", *render_figures(sweeps, ())))
     remarks = [
@@ -83,12 +94,14 @@ def build_page(
     if drawn is not opened:
         remarks.append(f"Figures show the best {MOST_AGENTS} agents.")
 
-    ranking_notes = [*choose_criterion(opened.cells).explain_unknown_goal(), *explain_default_ranking(opened)]
+    ranking_notes = [*choose_criterion(opened.cells).explain_unknown_goal(), *explain_default_ranking(opened, column)]
+    headline = _write_headline(opened, summary if stops_early.all() else summary[~stops_early], column, pairs)
     figure_parts = render_figures(figures, lacking)
     environments = [environment["name"] for environment in data["environments"]]
     body = [
-        _render_header(opened, record, environments, summary[~stops_early]),
+        _render_header(opened, record, environments, headline),
         *render_failures(record, opened.damaged),  # damaged files are known only after the log has been read
+        *warnings(list_warnings(opened.cells, opened.folders)),
         *warnings([*ranking_notes, *list_assumption_notes(opened.cells), *note_linear_regret(opened, opened.column())]),
         *describe_runs(opened.folders),
         render_primer(opened),
@@ -106,8 +119,8 @@ def build_page(
     return document(record.name, join_html(body, "\n"), data)
 
 
-def _render_header(log: Log, record: RunRecord, environments: Sequence[str], summary: pd.DataFrame) -> Html:
-    """Return the header: the winner among agents that play to the end, the size of the run, and the toolbar."""
+def _render_header(log: Log, record: RunRecord, environments: Sequence[str], headline: str) -> Html:
+    """Return the header: the winner, the size of the run, and the toolbar."""
     logged_cells = expand_instances(log.cells)
     replications = max(cell.replications for cell in logged_cells)
     horizon = max(cell.horizon for cell in logged_cells)
@@ -123,7 +136,7 @@ def _render_header(log: Log, record: RunRecord, environments: Sequence[str], sum
         navigation = html("<nav aria-label=environments>{links}</nav>", links=links)
     top = header(
         record,
-        _write_headline(log, summary),
+        headline,
         f"{count(replications, 'replication')} of {count(horizon, 'round')}, "
         f"{count(len(log.agent_labels), 'agent')}, {problems}",
         navigation,
@@ -132,16 +145,19 @@ def _render_header(log: Log, record: RunRecord, environments: Sequence[str], sum
     return join_html([top, Html("<div id=tools hidden role=toolbar aria-label='all curves'></div>")], "\n")
 
 
-def _write_headline(log: Log, summary: pd.DataFrame) -> str:
+def _write_headline(log: Log, summary: pd.DataFrame, column: str, pairs: Sequence[Comparison]) -> str:
     """Name the winners, and then the references, which do not compete."""
-    column = log.column()
     probabilities = {
         str(environment): dict(zip(rows["agent"], rows["chance_best_mean"], strict=True))
         for environment, rows in summary.dropna(subset="chance_best_mean").groupby("environment", sort=False)
     }
-    winners = describe_winners(probabilities, column)
+    winners = describe_winners(probabilities, _QUANTITIES.get(column, column))
+    leaders = {(name, max(chances, key=chances.__getitem__)) for name, chances in probabilities.items()}
+    caveats = {pair.agent: pair.caveat for pair in pairs if pair.caveat and (pair.environment, pair.agent) in leaders}
+    if caveats:
+        winners = f"{winners.removesuffix('.')}{''.join(caveats.values())}."
 
-    ranked = summary.dropna(subset=column).sort_values(column, ascending=choose_criterion(log.cells).sign > 0)
+    ranked = summary.dropna(subset=column).sort_values(column, ascending=choose_criterion(log.cells, column).sign > 0)
     competes = ranked["cell"].isin([cell.key for cell in select_contenders(log.cells)])
     if competes.all() or not competes.any():
         return winners
@@ -175,16 +191,20 @@ def _render_best_arm_tables(log: Log) -> list[Html]:
     """Render the samples and errors of best-arm identification, as ``bandits show`` prints them."""
     return [
         section(text.title.replace("   ", ": "), table(text.columns, ((name, cells) for name, *cells in text.rows)))
-        for text in answer_tables(log.answers())
+        for text in answer_tables(log.answers(), log)
     ]
 
 
 def _render_environments(
-    log: Log, data: Mapping[str, Any], summary: pd.DataFrame, stops_early: pd.Series[bool]
+    log: Log,
+    data: Mapping[str, Any],
+    summary: pd.DataFrame,
+    stops_early: pd.Series[bool],
+    column: str,
+    comparisons: Sequence[Comparison],
 ) -> list[Html]:
-    column = log.column()
-    sign = choose_criterion(log.cells).sign
-    pairs = group_by(_compare_agents(log), lambda pair: pair.environment)
+    sign = choose_criterion(log.cells, column).sign
+    pairs = group_by(comparisons, lambda pair: pair.environment)
     cells = by_environment(log.cells)
     parts = []
     for k, environment in enumerate(data["environments"]):
@@ -228,24 +248,24 @@ def _render_comparisons(pairs: Sequence[Comparison], order: Sequence[str]) -> Ht
     return html("<h3>Paired comparisons</h3>{matrix}", matrix=comparison_matrix(pairs, order))
 
 
-def _extend_summary(log: Log, summary: pd.DataFrame) -> pd.DataFrame:
+def _extend_summary(log: Log, summary: pd.DataFrame, column: str) -> pd.DataFrame:
     """Add two columns to `Log.summary`: the slope relative to the bound's, and the probability of the best mean."""
-    if log.column() == "regret":
+    if column == "regret":
         slopes = log.slope()[["cell", "ratio"]].rename(columns={"ratio": "slope_ratio"})
         summary = summary.merge(slopes, on="cell", how="left")
     else:
         summary = summary.assign(slope_ratio=np.nan)
     try:
-        best = log._without_references().best(column=log.column())[["environment", "agent", "chance_best_mean"]]
+        best = log._without_references().best(column=column)[["environment", "agent", "chance_best_mean"]]
     except (BadParameter, NotLogged):
         return summary.assign(chance_best_mean=np.nan)
     best = best[best.duplicated("environment", keep=False)]  # a single contender wins against nobody
     return summary.merge(best, on=["environment", "agent"], how="left")
 
 
-def _compare_agents(log: Log) -> list[Comparison]:
+def _compare_agents(log: Log, column: str) -> list[Comparison]:
     try:
-        return log.comparisons(column=log.column(), most=MANY_PAIRS)
+        return log.comparisons(column=column, most=MANY_PAIRS)
     except (BadParameter, NotLogged):
         return []
 

@@ -4,8 +4,16 @@ from __future__ import annotations
 
 from ...io.store.run_folder import RunFolder
 from ...io.store.run_notes import list_run_notes
+from .log import load_quietly
+from .stored_warnings import list_warnings
 from .trial_log import open_log
 from .trials.independence import list_dependence_notes
+
+
+def read_warnings(place: str) -> list[str]:
+    """Return the stored warnings of all cells of a run."""
+    log = load_quietly(place, skip_damaged=True)
+    return list_warnings(log.cells, log.folders)
 
 
 def list_caveats(folder: RunFolder) -> list[str]:

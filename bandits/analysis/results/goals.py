@@ -36,16 +36,18 @@ class Criterion:
             warn_at_caller(line)
 
 
-def choose_criterion(cells: Sequence[CellInfo], asked: str | None = None, *, all_stop: bool = False) -> Criterion:
+def choose_criterion(
+    cells: Sequence[CellInfo], asked: str | None = None, *, of_answers: str | None = None
+) -> Criterion:
     """Return the deciding metric and its direction. Every table, figure, test and tuning asks this function.
 
     The first of these decides: the column that was asked for; the ``leading_metric`` that all environments share; the
-    samples, if all agents stop with an answer; the reward, if some regret is unknown; the regret.
+    metric of the answers, if all agents stop; the reward, if some regret is unknown; the regret.
 
     Args:
         cells: The cells that are ranked.
         asked: The column that the user has named.
-        all_stop: Whether all agents stop with an answer. Calls that have always ranked such agents by regret leave
+        of_answers: "samples" or "wrong", if all agents stop with an answer. Calls whose default is regret leave
             this out, and warn: see `bandits.analysis.results.identification.choose_ranking`.
     """
     leading_metrics = {cell.metric for cell in cells}
@@ -53,8 +55,8 @@ def choose_criterion(cells: Sequence[CellInfo], asked: str | None = None, *, all
         metric = asked
     elif len(leading_metrics) == 1 and cells[0].metric:
         metric = cells[0].metric
-    elif all_stop:
-        metric = "samples"
+    elif of_answers:
+        metric = of_answers
     elif any(cell.regret_unknown for cell in cells):
         metric = "reward"
     else:

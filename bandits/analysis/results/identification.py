@@ -7,7 +7,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from ...budgets import has_fixed_budget
 from ...errors import NotLogged, warn_at_caller
+from ...registry import find
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from .cells import CellInfo, by_environment, expand_instances
@@ -16,6 +18,8 @@ from .records import Records
 
 if TYPE_CHECKING:
     import pandas as pd
+
+_SETTINGS = {"samples": "where all agents stop with an answer", "wrong": "on a fixed budget"}  # by deciding metric
 
 
 def select_best_arm_cells(log: Records, cells: Sequence[CellInfo] | None = None) -> list[CellInfo]:
@@ -33,14 +37,37 @@ def do_all_stop(log: Records, cells: Sequence[CellInfo]) -> bool:
     )
 
 
-def explain_default_ranking(log: Records) -> list[str]:
-    """Return a line if the log's default metric is not the one that would decide on some environment alone."""
-    metric = log.column()
+def is_fixed_budget(log: Records, cells: Sequence[CellInfo], at: int | None = None) -> bool:
+    """Return whether all agents declare a fixed budget, and all their replications have a judged answer by a round."""
+    if not all(map(_declares_fixed_budget, cells)):
+        return False
+    return all(
+        log.logs(cell, "wrong") and not _compute_undecided_share(log, cell, cell.checkpoint(at))
+        for cell in select_best_arm_cells(log, cells)
+    )
+
+
+def _declares_fixed_budget(cell: CellInfo) -> bool:
+    entry = find("agent", cell.agent_name)  # older runs have no record
+    return cell.fixed_budget or bool(entry and entry.built_in and has_fixed_budget(entry.user_class))
+
+
+def choose_usual_metric(log: Records, cells: Sequence[CellInfo], at: int | None = None) -> str:
+    """Return the metric by which the field ranks these cells. On a fixed budget, samples differ only by rounding."""
+    of_answers = None
+    if do_all_stop(log, cells):
+        of_answers = "wrong" if is_fixed_budget(log, cells, at) else "samples"
+    return choose_criterion(cells, of_answers=of_answers).metric
+
+
+def explain_default_ranking(log: Records, metric: str | None = None) -> list[str]:
+    """Return a line if a metric, by default the log's, is not the one that would decide on some environment alone."""
+    metric = log.column(metric)
     groups = by_environment(log.cells).values()
-    own_metrics = {choose_criterion(cells, all_stop=do_all_stop(log, cells)).metric for cells in groups}
+    own_metrics = {choose_usual_metric(log, cells) for cells in groups}
     lines = []
     for own in sorted(own_metrics - {metric, "regret"}):
-        where = "where all agents stop with an answer" if own == "samples" else "on some of these environments"
+        where = _SETTINGS.get(own, "on some of these environments")
         lines.append(
             f'Agents are ranked by {metric}, but {where}, column="{own}" (--column {own}) is the usual measure.'
         )
@@ -125,11 +152,18 @@ def compute_answered_share(log: Records, cell: CellInfo, t: int) -> float:
     return 1.0 - _compute_undecided_share(log, cell, t) if select_best_arm_cells(log, [cell]) else 0.0
 
 
-def answer_tables(table: pd.DataFrame) -> list[TextTable]:
-    """Format `answers` as one table for each environment, the fewest samples first."""
+def answer_tables(table: pd.DataFrame, log: Records | None = None) -> list[TextTable]:
+    """Format `answers` as one table for each environment, the fewest samples first.
+
+    If the ``log`` shows a fixed budget, the fewest errors come first, and the interval is that of the errors.
+    """
     tables = []
+    cells_by_key = {cell.key: cell for cell in log.cells} if log else {}
     for environment, rows in table.groupby("environment", sort=False):
-        rows = rows.sort_values("samples")
+        by_errors = False
+        if log and not rows["undecided"].any():
+            by_errors = is_fixed_budget(log, [cells_by_key[key] for key in rows["cell"]])
+        rows = rows.sort_values("wrong" if by_errors else "samples")
         bounds = ["-" if np.isnan(bound) else number(bound) for bound in rows["fewest"]]
         unit = rows.iloc[0].get("unit", "replication")
         title = f"{environment}   best arm, {int(rows['replications'].max()):,} {unit}s"
@@ -142,6 +176,11 @@ def answer_tables(table: pd.DataFrame) -> list[TextTable]:
             "undecided": [_format_percentage(share) for share in rows["undecided"]],
         }
 
+        if log and by_errors:
+            del columns["95 % interval"], columns["undecided"]
+            errors = [log.margins(cells_by_key[row.cell], "wrong", row.t).estimate_mean() for row in rows.itertuples()]
+            limits = 100 * np.clip([(error.low, error.high) for error in errors], 0, 1)
+            columns["95 % interval"] = [interval(low, high, 3) for low, high in limits]
         if len(set(bounds)) == 1:  # state a common bound once, in the title
             del columns["lower bound"]
             if bounds[0] != "-":

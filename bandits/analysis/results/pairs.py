@@ -24,7 +24,7 @@ from ..statistics.significance import find_common_indices, gaps
 from .cells import CellInfo, by_environment, read_facts
 from .goals import attach_goals, choose_criterion
 from .horizons import group_rivals
-from .identification import choose_ranking, select_best_arm_cells
+from .identification import choose_ranking, compute_answered_share, select_best_arm_cells
 from .records import REWARDS, Records
 from .summaries import explain_uncounted_column, frame
 
@@ -94,7 +94,7 @@ def comparisons(
         if most is not None and math.comb(len(samples), 2) > most:
             best_agent = min(samples, key=lambda sample: criterion.sign * float(sample.values.mean())).agent
         horizon = max(cell.horizon for cell in cells)
-        pairs += compare_samples(
+        tested = compare_samples(
             environment,
             samples,
             t=t,
@@ -106,6 +106,12 @@ def comparisons(
             judged=criterion.goal is not None,
             only=best_agent,
         )
+        stopping = {cell.agent: cell for cell in select_best_arm_cells(log, cells)}
+        for pair in tested:
+            if pair.separated and {pair.agent, pair.other} <= stopping.keys():
+                caveat = _describe_worse_answers(log, stopping[pair.agent], stopping[pair.other], column, t, alpha)
+                pair = replace(pair, caveat=caveat)
+            pairs.append(pair)
 
     if not pairs:
         single_agent = all(len(cells) < 2 for cells in rivals.values())
@@ -123,6 +129,26 @@ def comparisons(
             raise NotLogged(log.why_empty())
         raise NotLogged(f"nothing to compare: no environment has {requirement}")
     return pairs
+
+
+def _describe_worse_answers(log: Records, winner: CellInfo, loser: CellInfo, column: str, t: int, alpha: float) -> str:
+    """Return the end of a sentence, if the winner by a column errs significantly more often; else an empty string.
+
+    An undecided replication is not wrong. So a winner by errors gets a clause if it answers less often.
+    """
+    cells = (winner, loser)
+    if not all(log.has_answers(cell) and log.logs(cell, "wrong") for cell in cells):
+        return ""
+    if column == "wrong":
+        own, other = (100 * compute_answered_share(log, cell, t) for cell in cells)
+        return f", but {winner.agent} answers less often: in {own:.1f} % against {other:.1f} %" if own < other else ""
+
+    samples = [_read_sample(log, cell, "wrong", t) for cell in cells]
+    (test,) = compare_samples("", samples, t=t, horizon=t, column="wrong", alpha=alpha, level=0.95)
+    if not test.separated or test.agent == winner.agent:
+        return ""
+    own, other = (100 * sample.values.mean() for sample in samples)
+    return f", but {winner.agent} errs more often: it is wrong in {own:.1f} % against {other:.1f} %"
 
 
 def best(log: Records, at: int | None = None, column: str | None = None, *, goal: str | None = None) -> pd.DataFrame:
@@ -233,7 +259,7 @@ def verdicts(log: Records) -> pd.DataFrame | None:
     run_cells = read_facts(log.folder.cells(), record.timing, log.folder.place)
     run_cells = attach_goals(run_cells, {log.folder.place: record.goal})
     tested = choose_criterion(run_cells, design["column"])
-    deciding = choose_criterion(run_cells, all_stop=tested.metric == "samples")
+    deciding = choose_criterion(run_cells, of_answers=tested.metric if tested.metric in ("samples", "wrong") else None)
     if deciding != tested:
         warn_at_caller(
             f"The sequential test of this run began with {tested.metric}, and says nothing about {deciding.metric}, "
@@ -271,6 +297,8 @@ def verdicts(log: Records) -> pd.DataFrame | None:
             "alpha": design["alpha"],
         }
         line = verdict_line(row, tested.metric, design["margin"], judged=tested.goal is not None)
+        if verdict.state == "separated":
+            line += _describe_worse_answers(log, first, second, tested.metric, first.horizon, design["alpha"])
         rows.append(row | {"line": line})
     return frame(rows, "environment agent other state look replications gain low high p threshold alpha line")
 

@@ -38,14 +38,14 @@ def _to_rows(summary: Summary) -> Sequence[Mapping[Any, Any]]:
 
 
 def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[TextTable], list[str]]:
-    """Return the tables of a summary, and their notes. Best-arm agents are listed by samples, not by regret."""
+    """Return the tables of a summary, and their notes. Best-arm agents have a table of their answers."""
     stopping_keys = set()
     if column == "regret":
         stopping_keys = {cell.key for cell in select_best_arm_cells(log)}
     rows = [row for row in _to_rows(summary) if row["cell"] not in stopping_keys]
     rounds = {row["t"] for row in _to_rows(summary)}
     at = rounds.pop() if len(rounds) == 1 else None
-    best_arm = answer_tables(answers(log, at)) if stopping_keys else []
+    best_arm = answer_tables(answers(log, at), log) if stopping_keys else []
     notes = [*note_linear_regret(log, column, at), *summary_notes(rows, log.cells)]
     if any(row.get("answered") for row in _to_rows(summary)):
         notes.append("An answer ends its replication, and later rounds add no reward or regret.")

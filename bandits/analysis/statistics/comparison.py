@@ -156,6 +156,7 @@ class Comparison:
             alpha / family (the strictest that Holm may ask for), if the estimated effect size is true.
         unit: What all these numbers of replications count: "replication", or "instance" after `bandits.Log.over`.
         larger_is_better: Whether the first agent has the larger mean.
+        caveat: The clause that the first agent errs more often, or answers less often, than the other; usually empty.
     """
 
     environment: str
@@ -185,6 +186,7 @@ class Comparison:
     task: str = ""
     unit: str = "replication"
     larger_is_better: bool = False
+    caveat: str = ""
 
     @property
     def line(self) -> str:
@@ -194,7 +196,7 @@ class Comparison:
     def as_row(self) -> dict[str, Any]:
         """Return all fields and the sentence, as a row of `bandits.Log.compare`."""
         row = vars(self) | {"line": self.line}
-        del row["larger_is_better"]
+        del row["larger_is_better"], row["caveat"]
         if self.when is None:  # agents on environments
             del row["when"], row["judged"], row["pairs"], row["task"]
         if self.unit == "replication":

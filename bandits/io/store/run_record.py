@@ -7,6 +7,7 @@ from copy import copy
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, cast
 
+from ...doubts import join_doubts
 from .run_entries import (
     CheckpointsEntry,
     DefinitionEntry,
@@ -142,6 +143,7 @@ class RunRecord:
     resumed = _Entry[Sequence[ResumeEntry]]("resumed", ())
     data_description = _Entry[Sequence[str]]("data_description", ())  # paragraphs on what the trials have read
     notes = _Entry[Sequence[str]]("notes", ())
+    warnings = _Entry[dict[str, list[str]]]("warnings", {})  # by cell: see `bandits.doubts`
     differences = _Entry[Sequence[str]]("differences", ())  # between parts or nodes: see `list_differences`
 
     # Hardware
@@ -186,6 +188,14 @@ class RunRecord:
         record = self.copy()
         record.status = status
         return record
+
+    def add_warnings(self, texts_by_cell: Mapping[str, Iterable[str]]) -> bool:
+        """Store warnings with their cells, each once. Return whether any is new."""
+        stored = self.warnings
+        joined = {key: join_doubts(stored.get(key, ()), texts) for key, texts in texts_by_cell.items()}
+        if changed := {key: texts for key, texts in joined.items() if texts != stored.get(key, [])}:
+            self.warnings = stored | changed
+        return bool(changed)
 
     def list_differences(self) -> list[str]:
         """Return the warnings that parts or nodes have played other code or data, also those of earlier releases."""

@@ -42,6 +42,8 @@ class RunView(RunFolder):
         self._is_updated()  # refreshes the record, unless the run was updated
         record = self._record.copy()
         record.timing = {key + self._key_suffix: cell_timing for key, cell_timing in record.timing.items()}
+        if record.warnings:
+            record.warnings = {key + self._key_suffix: texts for key, texts in record.warnings.items()}
         return record.entries
 
     def cells(self) -> pa.Table:

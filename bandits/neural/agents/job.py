@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import math
 import time
-import warnings
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -20,6 +19,7 @@ from ...io.store.parts import read_table_metadata
 from ...scheduler.calls import collected_warnings
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
+from ...simulation.checking.repeated_warnings import skip_repeated_warnings
 from ...simulation.job import Progress, SimulationJob
 from ...simulation.playing.loop import MIN_LANES
 from ..devices import choose_device, configure_torch, describe, deterministic, torch_device
@@ -121,11 +121,8 @@ class TorchJob(SimulationJob):
 
     def rows(self, first: int, count: int, progress: Progress = lambda share: None) -> pa.Table:
         """Play replications, and give each warning once, not once per batch."""
-        with collected_warnings() as warned:
-            rows = super().rows(first, count, progress)
-        for line in warned:
-            warnings.warn(line, stacklevel=1)
-        return rows
+        with skip_repeated_warnings():
+            return super().rows(first, count, progress)
 
     def run(self, first: int, count: int, progress: Progress = lambda share: None) -> Output:
         """Play replications ``first .. first + count - 1``. Return the rows, with the device, torch and batches."""

@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from torch import Tensor
 
+from ...errors import AdviceWarning
 from .kept_optimiser import Hyperparameters
 from .noise import RoundNoise
 from .state import State
@@ -52,5 +53,6 @@ class Loop:
             warnings.warn(
                 f"{name} plays its replications in a loop, as {self._reason}. That is slower than a batch; "
                 "vectorised = False in its class turns this note off",
+                AdviceWarning,
                 stacklevel=1,
             )

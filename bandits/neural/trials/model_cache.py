@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 import torch
 from torch import Tensor, nn
 
-from ...errors import PlayError
+from ...errors import AdviceWarning, PlayError
 from ...scheduler.gpu_state import time_loading
 from ..global_state import State, apply_state, record_changes
 from ..placement import on_device
@@ -163,7 +163,7 @@ class ModelCache:
             if len(lent) > 1 and lent[full_key].differs():
                 self._forget(full_key)
         for note in notes:
-            warnings.warn(note, stacklevel=1)
+            warnings.warn(note, AdviceWarning, stacklevel=1)
 
     def _forget(self, full_key: Hashable) -> None:
         self._models.pop(full_key, None)

@@ -1,7 +1,8 @@
 """Consistency of a built-in class's arrays under a user's subclass.
 
 For speed, built-in classes keep arrays that follow from others, such as ``1 / sqrt(pulls)``. A subclass that changes
-``pulls`` alone would play with an outdated bonus. The first batch of a cell looks for this at its checkpoints.
+``pulls`` alone would play with an outdated bonus. The first batch of a cell looks for this at its checkpoints, and
+the other batches at their end.
 """
 
 from __future__ import annotations
@@ -14,6 +15,8 @@ from typing import Protocol
 import numpy as np
 
 from ...interfaces import supports
+from ...registry import Entry
+from ..state import walk_state
 
 
 class SupportsStateCheck(Protocol):
@@ -24,13 +27,23 @@ class SupportsStateCheck(Protocol):
         """Return a warning with its remedy; None if all is well. Raise `PlayError` if no result can be right."""
 
 
-def add_state_check(at_checkpoint: Callable[[int], object], holders: Iterable[object]) -> Callable[[int], None]:
-    """Wrap a checkpoint callback so that it first checks these agents and environments. Each warns at most once."""
+def list_checked_agents(agent: object, entries: Iterable[Entry]) -> list[object]:
+    """Return the agent, or the user's agents inside it that have a state check, such as the learner of `gossip`."""
+    classes = [entry.target for entry in entries if not entry.built_in and supports(entry.target, SupportsStateCheck)]
+    if not classes or type(agent) in classes:
+        return [agent]
+    return list({id(leaf.holder): leaf.holder for leaf in walk_state(agent) if type(leaf.holder) in classes}.values())
+
+
+def add_state_check(
+    at_checkpoint: Callable[[int], object], holders: Iterable[object], since: int = 1
+) -> Callable[[int], None]:
+    """Wrap a checkpoint callback so that it first checks these objects, from a round on. Each warns at most once."""
     user_objects = [holder for holder in holders if not type(holder).__module__.startswith("bandits.")]
     to_check = [holder for holder in user_objects if supports(holder, SupportsStateCheck)]
 
     def check_and_call(t: int) -> None:
-        for holder in to_check.copy():
+        for holder in to_check.copy() if t >= since else ():
             with np.errstate(all="ignore"):  # formulas divide by the pulls of unplayed arms
                 message = holder._describe_inconsistency(t)
             if message:

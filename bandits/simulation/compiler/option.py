@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Iterator, Sequence
 
+from ...errors import AdviceWarning
 from ...registry import Entry
 from ..cell import Cell
 
@@ -32,5 +33,6 @@ def suggest_compiling(names: Sequence[str], cell: Cell, copies: int) -> None:
         warnings.warn(
             f"this is a long run for Python: register {' and '.join(names)} with compiled=True, which gives the same "
             "results, often ten times as fast",
+            AdviceWarning,
             stacklevel=1,
         )

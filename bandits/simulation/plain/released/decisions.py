@@ -6,6 +6,7 @@ import inspect
 from collections.abc import Collection, Iterator
 
 from ....active_pin import get_pin
+from ....doubts import note_doubts
 from ....interfaces import find_optional_methods
 from ....text.wording import join_names
 from ...checking.used_names import is_own_helper
@@ -42,10 +43,13 @@ def list_notes(binding: Reading, instance: object, unoffered: Collection[str] = 
     if guesses := list(dict.fromkeys(_list_guesses(binding, instance))):
         readings = join_names(guesses, "and")
         yield f"{name}: the engine reads {readings}. Use these names, or rename what means something else"
-    for line in (*_list_constructor_exceptions(binding, instance, unoffered), *_list_exceptions(binding, instance)):
-        yield f"{name}: {line}"
+
+    lines = [*_list_constructor_exceptions(binding, instance, unoffered), *_list_exceptions(binding, instance)]
     if get_pin() is None and binding.form != "learner":
-        yield from (f"{name}: {line}" for line in _list_overrides(binding, instance, unoffered))
+        lines += _list_overrides(binding, instance, unoffered)
+    for line in lines:
+        note_doubts(f"{name}: {line}")  # unlike a synonym, a default that is kept or replaced can change the result
+        yield f"{name}: {line}"
 
 
 def _list_overrides(binding: Reading, instance: object, unoffered: Collection[str]) -> Iterator[str]:

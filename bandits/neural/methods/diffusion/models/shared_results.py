@@ -18,7 +18,7 @@ from typing import IO
 import torch
 from torch import Tensor
 
-from bandits.errors import warn_at_caller
+from bandits.errors import AdviceWarning, warn_at_caller
 
 _SPARE_BYTES = 2**28  # of the temporary folder, which also gets the trials' images
 
@@ -43,7 +43,10 @@ def compute_once(key: Hashable, compute: Callable[[], Tensor]) -> Tensor:
     tensor = compute().detach().cpu()
     folder = tempfile.gettempdir()
     if shutil.disk_usage(folder).free < tensor.nbytes + _SPARE_BYTES:
-        warn_at_caller(f"{folder} is nearly full, so each method repeats the fine solution: set TMPDIR to another disk")
+        warn_at_caller(
+            f"{folder} is nearly full, so each method repeats the fine solution: set TMPDIR to another disk",
+            AdviceWarning,
+        )
         return tensor
 
     buffer = io.BytesIO()
