@@ -14,6 +14,7 @@ from ..plots.draw import SINGLE_INSTANCE_KINDS
 from ..plots.files import sanitise_file_name
 from ..results.cells import by_environment, expand_instances
 from ..results.families import families
+from ..results.identification import choose_usual_metric
 from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
 from ..results.trials.task_table import has_column_per_task
@@ -99,8 +100,9 @@ def _draw_sweeps(log: Log, by_horizon: Log, show: Show) -> tuple[dict[str, str],
             if len({point.curve for point in families(drawn.cells, against).points}) > MOST_AGENTS:
                 omissions.append(f"No figure against {against}: it would have more than {MOST_AGENTS} curves.")
                 continue
-            name = sanitise_file_name(f"{log.column()}-against-{against}")
-            svg_by_name[name] = as_svg(draw(drawn, against=against, column=log.column(), over="none"))
+            for column in dict.fromkeys([choose_usual_metric(log, log.cells), log.column()]):
+                name = sanitise_file_name(f"{column}-against-{against}")
+                svg_by_name[name] = as_svg(draw(drawn, against=against, column=column, over="none"))
         except DamagedPart:
             raise
         except RunFolderError:  # nothing is finished: the page says so at each environment

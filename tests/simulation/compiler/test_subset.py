@@ -1,8 +1,8 @@
 """Every listed operation against the real one, on seeded random operands with empty arrays, NaN and large integers.
 
 The property: compiled code either stops, or has the bits, type and memory order of Python's result. Where Python
-raises, compiled code must stop. The cases are in `tests/helpers/compiler_cases.py`. Code that must not compile at all is
-in `tests/helpers/compiler_refusals.py`.
+raises, compiled code must stop. The cases are in `tests/helpers/compiler_cases.py`. Code that must not compile at all
+is in `tests/helpers/compiler_refusals.py`.
 """
 
 import ast
