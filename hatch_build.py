@@ -1,12 +1,9 @@
-"""What is made whenever the package is built: what the package index shows, and what type checkers read.
+"""Build hooks for hatchling: the metadata for the package index, and the type stubs of the wheel.
 
-The index shows links to the repository, and the README.
+The package index shows the README without the files that the README links to. So relative links and figures get the
+URL of git's ``origin``, if that is on the web. The section "Install and run" uses pip instead of make.
 
-The repository is the one that this checkout came from: git's ``origin``, where that is on the web. The index shows one
-page and no files beside it. So relative links and figures get the address of the repository, and "Install and run"
-begins with pip instead of make.
-
-`bandits.agents` and its like find their files as they are imported, which no type checker does: a stub names them.
+`bandits.agents`, `bandits.environments` and `bandits.experiments` load their names lazily, so type checkers need stubs.
 """
 
 from __future__ import annotations
@@ -37,7 +34,7 @@ LINKS = {
     "Changelog": "/blob/HEAD/CHANGELOG.md",
     "Issues": "/issues",
 }
-ORIGIN = re.compile(  # https://host/path, ssh://git@host/path or git@host:path; a folder is none of them
+ORIGIN = re.compile(  # https://host/path, ssh://git@host/path or git@host:path; not a local folder
     r"(https://|ssh://|(?=[^/]+@))([^/@]+@)?(?P<host>[^/:@]+)(:\d+/|[:/])(?P<path>.+?)(\.git)?/?"
 )
 LINK = re.compile(r"(?P<figure>!?)\[(?P<text>[^]]*)\]\((?P<path>[^):]+)\)")  # a colon would make it an address
@@ -48,7 +45,7 @@ class TypesHook(BuildHookInterface[Any]):
     """Adds the stubs of the clone, with the paths that the folders have in a wheel."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-        """Called by hatchling before it packs a wheel; an editable installation has the folders of the checkout."""
+        """Add the stubs to a wheel. An editable installation uses the stubs of the clone."""
         if version == "editable":
             return
         self._made = tempfile.TemporaryDirectory()
@@ -59,7 +56,7 @@ class TypesHook(BuildHookInterface[Any]):
             build_data["force_include"][str(made)] = f"bandits/{name}"
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
-        """Called when it is packed."""
+        """Remove the temporary stubs after the wheel is built."""
         if version != "editable":
             self._made.cleanup()
 
@@ -68,7 +65,7 @@ class IndexHook(MetadataHookInterface):
     """Fills in the dynamic fields ``urls`` and ``readme``."""
 
     def update(self, metadata: dict[str, Any]) -> None:
-        """Called by hatchling with the table [project] of pyproject.toml, and for an sdist with what that says."""
+        """Add the URLs and the README to the metadata. A build from an sdist keeps the URLs of the sdist."""
         if "urls" not in metadata and (address := repository(Path(self.root))):
             metadata["urls"] = {name: address + page for name, page in LINKS.items()}
         text = (Path(self.root) / "README.md").read_text(encoding="utf-8")
@@ -77,7 +74,7 @@ class IndexHook(MetadataHookInterface):
 
 
 def repository(root: Path) -> str | None:
-    """Address of the repository that a checkout came from, without name and password; None if it is not on the web."""
+    """Return the URL of a clone's origin, without credentials; None if the origin is not on the web."""
     try:
         asked = subprocess.run(
             ["git", "config", "--get", "remote.origin.url"], cwd=root, capture_output=True, text=True, check=False
@@ -89,7 +86,7 @@ def repository(root: Path) -> str | None:
 
 
 def standing_alone(readme: str, name: str, repository: str | None) -> str:
-    """The README without a checkout around it; without an address, links become plain text and figures go."""
+    """Return the README for the package index. Without a URL, links become plain text, and figures are removed."""
     text, sections = SECTION.subn(lambda _: INSTALL.format(name=name), readme)
     if sections != 1:
         raise ValueError('README.md needs one section "## Install and run": the package index shows another one there')

@@ -25,7 +25,7 @@ from bandits.cli import main
 from bandits.environments import Bernoulli
 from bandits.errors import BadParameter
 from bandits.runs.until_separated import StoppingRule, start_until_separated
-from bandits.scheduler.progress import Progress
+from bandits.scheduler.progress import bars_on_terminal
 from bandits.scheduler.settings import Settings
 from bandits.simulation.job import SimulationJob
 
@@ -160,7 +160,7 @@ def judge_simulation(draw, patch):
     subtracted = [name for panel in panels for name in re.findall(NAME, panel.get_ylabel())]
     yield "figure", draw.is_tied or subtracted == draw.winners
     if draw.goal != "reward":  # the sequential test refuses unknown regret
-        start_until_separated(study, StoppingRule(400, 400), "sequential", HERE, Progress)
+        start_until_separated(study, StoppingRule(400, 400), "sequential", HERE, bars_on_terminal)
         yield "sequential", draw.is_right_on_pairs(" ".join(load("sequential").verdicts()["line"]))
     if draw.goal != "confidence":  # the tuning asks for a column
         try:

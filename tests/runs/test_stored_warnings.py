@@ -1,0 +1,231 @@
+"""A warning that casts doubt on a result is stored with its cell or trial, and appears wherever the result does."""
+
+import warnings
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from bandits import Experiment, agent, environment, index_policy, load, register_agent, run, runs, simulate
+from bandits.agents import UCB1
+from bandits.environments import Bernoulli
+from bandits.errors import AdviceWarning
+from bandits.io.store.run_folder import RunFolder
+from bandits.scheduler.settings import Settings
+from bandits.simulation.checking.overrides import list_unused_hooks
+
+COINS = environment("bernoulli", means=[0.3, 0.6, 0.5])
+HERE = Settings(backend="serial", debug=True)
+PLUGIN = """
+import warnings
+from bandits import register_agent
+from bandits.errors import AdviceWarning
+
+@register_agent("mine")
+class Mine:
+    def __init__(self, n_arms, c=1):
+        self.c = c
+        warnings.warn("doubt of the plan")
+
+    def select_arm(self, t):
+        warnings.warn(f"doubt of round {t + self.c}")
+        warnings.warn("advice on speed", AdviceWarning)
+        return 0
+
+    def update(self, arm, reward):
+        pass
+"""
+TRIALS = """
+import warnings
+from bandits import NeuralExperiment, register_trial, trial
+
+@register_trial("mine")
+class Mine:
+    smaller_is_better = ("loss",)
+
+    def __init__(self, *, c: int):
+        self.c = c
+
+    def check(self):
+        if self.c > 1:
+            warnings.warn("doubt of the plan")
+
+    def run(self, batch):
+        if self.c > 1:
+            warnings.warn(f"doubt of round {self.c}")
+        batch.log(1, "loss", batch.noise("loss").normal(1)[:, 0])
+
+EXPERIMENT = NeuralExperiment(name="mine", trials=[trial("mine", c=c) for c in (1, 2, 3)], replications=2)
+"""
+STUDY = ("--plugin", "mine.py", "--agents", "mine,ucb1", "--sweep", "mine.c=[2,3]", "--horizon", 20, "--quiet")
+STUDY += ("--environment", "bernoulli(means=[0.3,0.6])", "--replications", 4)
+
+
+def count_doubts(text):
+    assert "advice on speed" not in text
+    return text.count("doubt of the plan"), text.count("doubt of round")
+
+
+def count_in_outputs(bandits, folder):
+    with warnings.catch_warnings(action="error"):
+        bandits("report", folder)
+        texts = [bandits("show", folder).out, bandits("compare", folder).err, bandits("export", folder).err]
+        texts += [str(load(folder)), load(folder).table().to_latex(), Path(folder, "report.html").read_text("utf-8")]
+    return {count_doubts(text) for text in texts}
+
+
+def print_quietly(instance, player, **sizes):
+    with warnings.catch_warnings(action="ignore"):
+        return str(simulate(instance, player, **{"horizon": 60, "replications": 2} | sizes))
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:doubt", "ignore:advice")
+@pytest.mark.parametrize("backend", ["pool", "ray"])
+def test_warning_follows_its_cell_until_the_cell_is_replaced(bandits, plugin, backend):
+    plugin(PLUGIN)
+    study = ("run", *STUDY, "--backend", backend, "--workers", 2)
+    assert count_doubts(bandits(*study, "--out", "run").out) == (1, 1)
+    assert RunFolder("run").read_record().backend == backend
+    assert count_in_outputs(bandits, "run") == {(1, 1)}
+    assert count_doubts(bandits("plot", "run").err) == (1, 1)
+    assert count_doubts(bandits("show", "run", "--agents", "ucb1").out) == (0, 0)
+
+    assert count_doubts(bandits(*study, "--out", "run", "--json").err) == (1, 1)
+    bandits("run", *STUDY, "--out", "other", "--seed", 1)
+    bandits("merge", "run", "other", "--out", "merged")
+    assert count_in_outputs(bandits, "merged") == {(1, 1)}
+    assert count_doubts(bandits("resume", "run", "--replications", 6, "--quiet").out) == (1, 1)
+
+    plugin(PLUGIN.replace("warnings.warn", "slice"))
+    assert count_doubts(bandits("run", *STUDY, "--out", "run").out) == (0, 0)
+    assert count_in_outputs(bandits, "run") == {(0, 0)}
+    assert count_doubts(bandits("show", "run", "run/replaced/1").out) == (1, 1)
+
+    plugin(PLUGIN)
+    restored = bandits("run", *STUDY, "--out", "run")
+    assert "from replaced results" in restored.err
+    assert count_doubts(restored.out) == (1, 1)
+
+
+@pytest.mark.filterwarnings("ignore:doubt")
+def test_warning_follows_its_trial(bandits, plugin):
+    pytest.importorskip("torch")
+    study = ("run", plugin(TRIALS), "--pdb", "--quiet", "--out", "run")
+    assert count_doubts(bandits(*study).out) == (1, 1)
+    assert "Warning: mine(c=2) and mine(c=3): doubt of round" in bandits(*study).out
+    assert count_in_outputs(bandits, "run") == {(1, 1)}
+
+
+class Doubting(UCB1):
+    def act(self, t, context=None):
+        warnings.warn("doubt of round 1", stacklevel=1)
+        warnings.warn("advice on speed", AdviceWarning, stacklevel=1)
+        return super().act(t)
+
+
+@pytest.mark.filterwarnings("ignore:doubt", "ignore:advice")
+@pytest.mark.parametrize("play", [run, runs.start])
+def test_run_from_python_prints_the_warning(play, tmp_path, capsys):
+    study = Experiment(name="study", environments=[COINS], agents=[Doubting], horizon=9, replications=2)
+    play(study, tmp_path / "run", settings=HERE)
+    assert count_doubts(capsys.readouterr().err) == (0, 1)
+
+
+@pytest.mark.parametrize("rule", [{"category": UserWarning}, {"module": __name__}, {"message": "doubt|advice"}])
+def test_filter_silences_the_python_warning_but_not_the_log(rule):
+    with warnings.catch_warnings(action="error"):
+        warnings.filterwarnings("ignore", **rule)
+        filters = list(warnings.filters)
+        log = simulate(COINS, Doubting, horizon=9, replications=2)
+        assert warnings.filters[-len(filters) :] == filters
+        warnings.warn("doubt after the run", stacklevel=1)
+    assert count_doubts(str(log)) == (0, 1)
+
+
+def test_repeated_draws_are_named_on_every_instance_and_in_every_call():
+    class DrawsTwice(UCB1):
+        def __init__(self, problem, streams):
+            super().__init__(problem, streams)
+            self.stream = streams.agent
+
+        def act(self, t, context=None):
+            self.stream.normal(t)
+            self.stream.normal(t)
+            return super().act(t)
+
+    instances = [COINS.with_parameters(means=[0.1 * k, 0.9]) for k in range(5)]
+    for _ in range(2):
+        assert "and 4 more environments: two calls" in print_quietly(instances, DrawsTwice)
+
+
+def test_warning_on_a_file_ends_when_its_parameter_is_changed(tmp_path):
+    (tmp_path / "means.csv").write_text("arm,mean\na,0.2\nb,0.5\nc,0.1\nTotal,0.8\n")
+    with pytest.warns(UserWarning, match="Total"):
+        instance = environment("bernoulli", means=str(tmp_path / "means.csv"))
+    assert "Total" in print_quietly(instance.with_parameters(delay=1), "ucb1")
+    assert "Total" not in print_quietly(instance.with_parameters(means=[0.2, 0.4, 0.3]), "ucb1")
+
+
+def root_index(mean, pulls, t, *, sign: float = 1.0):
+    return mean + np.sqrt(sign * (np.log(t) + 3 * np.log(np.log(t))) / pulls)  # right, but NaN in round 2
+
+
+@pytest.mark.parametrize(
+    "setting",
+    ["plain", *(pytest.param(name, marks=pytest.mark.slow) for name in ("ties", "wide", "delay", "copies", "gossip"))],
+)
+def test_index_that_is_always_nan_gets_a_warning(setting):
+    register_agent("root")(index_policy(root_index))
+    team = environment("multi_agent", of=COINS, n_learners=2)
+    wide = COINS.with_parameters(means=np.linspace(0.1, 0.9, 99))
+    instances = {"wide": wide, "delay": COINS.with_parameters(delay=3), "copies": team, "gossip": team}
+    for sign in (1.0, -1.0):
+        player = agent("root", sign=sign, tie="random" if setting == "ties" else "first")
+        if setting == "gossip":
+            player = agent("gossip", learner=player)
+        assert ("index is NaN" in print_quietly(instances.get(setting, COINS), player)) == (sign < 0)
+
+
+class Plain:
+    def select_arm(self): ...
+    def update(self, arm, reward): ...
+
+
+@pytest.mark.parametrize(
+    ("parent", "name", "hook"),
+    [
+        (UCB1, "select_arm", "act"),
+        (UCB1, "chooseArm", "act"),
+        (UCB1, "udate", "update"),
+        (UCB1, "learn", "update"),
+        (Bernoulli, "pull", "step"),
+        (Plain, "select_action", "select_arm"),
+    ],
+)
+def test_other_spelling_of_a_hook_is_named(parent, name, hook):
+    mine = type("Mine", (parent,), {name: lambda self: None})
+    assert list_unused_hooks(mine) == [f"Mine.{name} is never called, so the inherited {hook} runs: override {hook}"]
+
+
+def test_helpers_are_no_spellings_of_hooks():
+    class Mine(UCB1):
+        def index(self, t, out):
+            return [self.choose(arm) for arm in out]
+
+        def select_arm(self, t):
+            return self.act(t)[0]
+
+        def choose(self, arm): ...
+        def describe(self): ...
+
+    assert list_unused_hooks(Mine) == []
+
+
+def test_unused_hook_is_stored_and_not_called():
+    class Mine(UCB1):
+        def select_arm(self, t):
+            raise AssertionError
+
+    text = print_quietly([COINS, COINS.with_parameters(means=[0.1, 0.2])], Mine)
+    assert "and 1 more environment: Mine.select_arm is never called" in text
