@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
@@ -289,7 +290,7 @@ def export(
     if table in (PAPER, "compare", "best"):
         column = column or _choose_budget_metric(log, at)
     text_or_path = write_table(
-        log, table, format_, out, at, column, against=against, label=heading, math=math, band=band
+        log, table, format_, out, at, column, against=against, label=heading, math=math, band=band, stream=sys.stdout
     )
 
     if table in (PAPER, "summary", "compare", "best"):
@@ -301,10 +302,10 @@ def export(
     if out:
         for line in describe_releases(log):
             remark(line)
-    if out is None:
-        print_raw(text_or_path)
-    else:
+    if out is not None:
         say(text_or_path)
+    elif text_or_path:  # a log has been written to the stream already
+        print_raw(text_or_path)
 
 
 def plot(
