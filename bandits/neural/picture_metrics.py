@@ -29,6 +29,7 @@ from .devices import need_torch
 
 if TYPE_CHECKING:
     import pandas as pd
+    from torch import Tensor, nn
 
     from ..analysis.results.trial_log import NeuralLog
 
@@ -90,12 +91,20 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=["trial", "metric", "mean", "low", "high", "pictures"])
 
 
-def load_feature_extractor(judge: str) -> Callable[[Images], FloatArray]:
-    """Return a function that computes features (n, d) for KID, by "inception" or an image model of transformers."""
-    features = _load_inception() if judge == "inception" else _load_feature_model(judge)
+def load_feature_extractor(judge: str) -> Callable[..., FloatArray]:
+    """Return a function that computes features (n, d) for KID, by "inception" or an image model of transformers.
 
-    def extract_features(images: Images) -> FloatArray:
-        parts = [features(images[first : first + BATCH_SIZE]) for first in range(0, len(images), BATCH_SIZE)]
+    The function takes images, and optionally a device. Between two calls, the network takes no memory of a GPU.
+    """
+    network, features = _load_inception() if judge == "inception" else _load_feature_model(judge)
+
+    def extract_features(images: Images, device: str = "cpu") -> FloatArray:
+        batches = [images[first : first + BATCH_SIZE] for first in range(0, len(images), BATCH_SIZE)]
+        try:
+            network.to(device)
+            parts = [features(batch, device).cpu().numpy() for batch in batches]
+        finally:
+            network.to("cpu")
         return np.concatenate(parts).astype(np.float64)
 
     return extract_features
@@ -114,8 +123,8 @@ def _make_kid(extract_features: Callable[[Images], FloatArray]) -> Callable[[Ima
     return compare
 
 
-def _load_feature_model(model: str) -> Callable[[Images], FloatArray]:
-    """Return a function that computes the pooled features of an image model of transformers."""
+def _load_feature_model(model: str) -> tuple[nn.Module, Callable[[Images, str], Tensor]]:
+    """Return an image model of transformers, and a function that computes its pooled features on a device."""
     import torch
 
     from .errors import AdapterError
@@ -134,24 +143,24 @@ def _load_feature_model(model: str) -> Callable[[Images], FloatArray]:
     network.eval()
 
     @torch.no_grad()
-    def features(images: Images) -> FloatArray:
-        output = network(**prepare(list(images), return_tensors="pt"))
+    def features(images: Images, device: str) -> Tensor:
+        output = network(**prepare(list(images), return_tensors="pt").to(device))
         if getattr(output, "pooler_output", None) is None:
             raise AdapterError(f"the model at '{model}' has no pooled image features: try facebook/dinov2-small")
-        pooled: FloatArray = (output.pooler_output if has_pooler else output.last_hidden_state[:, 0]).flatten(1).numpy()
+        pooled: Tensor = (output.pooler_output if has_pooler else output.last_hidden_state[:, 0]).flatten(1)
         return pooled
 
-    return features
+    return network, features
 
 
-def _load_inception() -> Callable[[Images], FloatArray]:
-    """Return a function that computes features of the Inception network with which papers measure KID."""
+def _load_inception() -> tuple[nn.Module, Callable[[Images, str], Tensor]]:
+    """Return the Inception network with which papers measure KID, and a function that computes its features."""
     weights = _find_weights("inception")
     import torch
     from torchmetrics.image.fid import NoTrainInceptionV3
 
     network = NoTrainInceptionV3("inception-v3-compat", ["2048"], str(weights))
-    return lambda images: network(torch.from_numpy(images)).numpy()
+    return network, lambda images, device: network(torch.from_numpy(images).to(device))
 
 
 def _load_lpips() -> Callable[[Images, Images], FloatArray]:

@@ -31,9 +31,9 @@ def try_judge(judge: str, side: int) -> None:
         raise AdapterError(f"the judge '{judge}' fails with {in_one_line(error, 200)}: try {JUDGE}") from error
 
 
-def extract_features(judge: str, images: Tensor) -> FloatArray:
-    """Return the features (n, d) of images (n, C, H, W) in [-1, 1]."""
-    return _load_judge(judge)(to_rgb_bytes(images))
+def extract_features(judge: str, images: Tensor, device: str) -> FloatArray:
+    """Return the features (n, d) of images (n, C, H, W) in [-1, 1], computed on a device."""
+    return _load_judge(judge)(to_rgb_bytes(images), device)
 
 
 @lru_cache(1)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
 from ... import checks
@@ -11,6 +14,8 @@ if TYPE_CHECKING:
     from torch import nn
 
 OFFLOADS = ("text_encoders", "none", "model", "sequential")
+
+_held_encoders: ContextVar[set[nn.Module]] = ContextVar("held_encoders")  # on the device, during `encode_texts`
 
 
 def place_pipeline(pipeline: Any, device: torch.device | str, offload: str = "text_encoders") -> None:
@@ -44,6 +49,28 @@ def place_pipeline(pipeline: Any, device: torch.device | str, offload: str = "te
                 part.to(device)
 
 
+def encode_texts(encode: Callable[[str], Any], texts: Sequence[str]) -> dict[str, Any]:
+    """Return the encoding of each distinct text, and copy each offloaded text encoder to the device only once.
+
+    Texts are encoded one by one, so that no encoding depends on the other texts. Encoders that do not fit on the device
+    together are copied for each text.
+    """
+    import torch
+
+    def encode_each() -> dict[str, Any]:
+        return {text: encode(text) for text in dict.fromkeys(texts)}
+
+    token = _held_encoders.set(set())
+    try:
+        with suppress(torch.OutOfMemoryError):
+            return encode_each()
+    finally:
+        for encoder in _held_encoders.get():
+            encoder.to("cpu")
+        _held_encoders.reset(token)
+    return encode_each()
+
+
 def _move_during_calls(network: nn.Module, device: torch.device) -> None:
     from ..placement import on_device
 
@@ -52,7 +79,10 @@ def _move_during_calls(network: nn.Module, device: torch.device) -> None:
         return on_device((arguments, keywords), device)  # diffusers has put the tokens where the weights were
 
     def move_to_cpu(module: nn.Module, *_: object) -> None:
-        module.to("cpu")
+        if (held := _held_encoders.get(None)) is None:
+            module.to("cpu")
+        else:
+            held.add(module)
 
     network.register_forward_pre_hook(move_to_device, with_kwargs=True)
     network.register_forward_hook(move_to_cpu, always_call=True)

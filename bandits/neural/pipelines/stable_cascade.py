@@ -16,7 +16,7 @@ References:
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -211,12 +211,27 @@ class StableCascade:
         return 2 * image - 1
 
     def decode(
-        self, z: Tensor, text: str, generators: Sequence[torch.Generator], *, steps: int = 10, guidance: float = 1.1
+        self,
+        z: Tensor,
+        text: str,
+        generators: Sequence[torch.Generator],
+        *,
+        steps: int = 10,
+        guidance: float = 1.1,
+        encoded: Mapping[str, Prompt] | None = None,
     ) -> Tensor:
-        """Decode latents to images in [-1, 1] with diffusers' decoder, which draws noise from ``generators``."""
+        """Decode latents to images in [-1, 1] with diffusers' decoder, which draws noise from ``generators``.
+
+        If ``encoded`` has the results of `prompt` for the text and for "", the text encoder is not called.
+        """
+        inputs: dict[str, Any] = {} if encoded else {"prompt": [text] * len(z)}
+        if encoded:
+            for name, prompt in {"prompt_embeds": encoded[text], "negative_prompt_embeds": encoded[""]}.items():
+                inputs |= {name: prompt.words, f"{name}_pooled": prompt.pooled.expand(len(z), -1, -1)}
+
         images = self.decoder(
             z.to(number_type(self.decoder.decoder)),
-            prompt=[text] * len(z),
+            **inputs,
             num_inference_steps=steps,
             guidance_scale=guidance,
             generator=list(generators),

@@ -190,6 +190,12 @@ def list_tensors(model: Any, outside: tuple[type, ...] = ()) -> list[Tensor]:
     return [part for part in _iter_parts(model, _PROCESS_WIDE_TYPES + outside) if isinstance(part, Tensor)]
 
 
+def list_mode_flags(model: Any) -> list[tuple[nn.Module | Tensor, str]]:
+    """Return the attributes that ``eval()`` and ``requires_grad_()`` set, as pairs of an object and a name."""
+    parts = [part for part in _iter_parts(model, _PROCESS_WIDE_TYPES) if isinstance(part, nn.Module | Tensor)]
+    return [(part, "requires_grad" if isinstance(part, Tensor) else "training") for part in parts]
+
+
 def _list_hooks(tensor: Tensor) -> list[dict[int, Any]]:
     return [hooks for hooks in (tensor._backward_hooks, tensor._post_accumulate_grad_hooks) if hooks]
 

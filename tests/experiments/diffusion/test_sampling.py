@@ -351,7 +351,7 @@ def test_cached_references_change_no_result():
 @pytest.fixture
 def colour_judge(monkeypatch):
     """KID on the mean colours of images."""
-    monkeypatch.setattr(sampling_kid, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
+    monkeypatch.setattr(sampling_kid, "_load_judge", lambda judge: lambda images, *_: images.mean((2, 3)) / 255)
 
 
 def test_kid_pools_all_samples_and_all_samples_lie_in_one_folder(tmp_path, colour_judge, monkeypatch):

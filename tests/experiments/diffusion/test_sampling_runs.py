@@ -152,27 +152,32 @@ def test_default_study_solves_each_sample_once(fine, expected):
 
 
 @pytest.mark.parametrize("gradient", ["none", "input", "func", "weights"])
-def test_denoiser_stores_only_the_activations_that_it_needs(gradient):
+def test_denoiser_stores_activations_only_if_it_takes_gradients(gradient):
     load_layer = cache(lambda: torch.nn.Linear(3, 3))
     has_graph = []
+
+    @register_denoiser(shape=(3,))
+    def unguided(x, sigma):
+        clean = load_layer()(x / (1 + sigma[:, None]))
+        has_graph.append(clean.requires_grad)
+        return clean
 
     @register_denoiser(shape=(3,))
     def guided(x, sigma):
         layer = load_layer()
         y = x / (1 + sigma[:, None])
-        clean = layer(y)
-        has_graph.append(clean.requires_grad)
+        clean = unguided(x, sigma)
         if gradient == "func":
             return clean + torch.func.grad(lambda y: layer(y).sin().sum())(y)
-        if gradient == "none" or sigma[0] > 20:
+        if sigma[0] > 20:
             return clean
         variable = y.requires_grad_() if gradient == "input" else layer.bias
         return clean + torch.autograd.grad(layer(y).sin().sum(), variable)[0]
 
-    spec = trial("sample_pipeline", model="guided", **SMALL)
+    spec = trial("sample_pipeline", model="unguided" if gradient == "none" else "guided", **SMALL)
     metrics = measure(spec)
 
-    assert any(has_graph) == (gradient == "weights")
+    assert any(has_graph) == (gradient != "none")
     assert load_layer().weight.requires_grad
     assert metrics == measure(spec.pin("0.11.0"))
 
@@ -281,7 +286,7 @@ def test_file_of_prompts_is_known_by_its_content(tmp_path):
 
 def test_kid_is_computed_again_only_for_other_samples(tmp_path, monkeypatch):
     register_denoiser(shape=(3, 2, 2))(grey)
-    monkeypatch.setattr(sampling_kid, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
+    monkeypatch.setattr(sampling_kid, "_load_judge", lambda judge: lambda images, *_: images.mean((2, 3)) / 255)
     pooled = []
     pool = records.pool_kid
     monkeypatch.setattr(records, "pool_kid", lambda *arguments: pooled.append(1) or pool(*arguments))
@@ -314,7 +319,7 @@ def test_kid_is_computed_again_only_for_other_samples(tmp_path, monkeypatch):
 @pytest.mark.parametrize(("release", "has_images", "count"), [("0.11.0", 1, 1), ("0.11.0", 0, 0), ("0.12.0", 1, 0)])
 def test_stored_run_warns_once_of_a_biased_kid(bandits, monkeypatch, release, has_images, count):
     register_denoiser(shape=(3, 2, 2))(grey)
-    monkeypatch.setattr(sampling_kid, "_load_judge", lambda judge: lambda images: images.mean((2, 3)) / 255)
+    monkeypatch.setattr(sampling_kid, "_load_judge", lambda judge: lambda images, *_: images.mean((2, 3)) / 255)
     np.save("real.npy", np.random.default_rng(0).integers(0, 256, (9, 3, 2, 2), np.uint8))
     task = SMALL | {"model": "grey", "judge": "colours"} | ({"images": "real.npy"} if has_images else {})
     trials = [trial("sample_pipeline", method=name, **task).pin(release) for name in ("ddim", "euler")]

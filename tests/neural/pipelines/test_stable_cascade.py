@@ -91,6 +91,24 @@ def test_prior_noise_prediction_matches_diffusers(folder):
     assert not torch.allclose(*noises)
 
 
+@pytest.mark.slow
+def test_decoder_gives_the_same_image_for_an_encoded_prompt(folder):
+    cascade = StableCascade.load(folder)
+    encoded = {text: cascade.prompt(text) for text in ("", "a b")}
+    outputs = []
+    cascade.decoder.decoder.register_forward_hook(lambda _, inputs, output: outputs.append(output[0]))
+
+    def decode(text, **options):
+        cascade.decode(torch.ones(1, 4, 3, 3), text, [torch.Generator().manual_seed(1)], steps=2, **options)
+        return outputs[-1]
+
+    expected = decode("a b")
+    cascade.decoder.text_encoder.register_forward_pre_hook(lambda *_: pytest.fail("the text is encoded again"))
+
+    assert torch.equal(decode("a b", encoded=encoded), expected)
+    assert not torch.equal(decode("", encoded=encoded), expected)
+
+
 def test_image_embedding_matches_diffusers(folder):
     from PIL import Image
 
