@@ -180,7 +180,7 @@ def answer_tables(table: pd.DataFrame, log: Records | None = None) -> list[TextT
             del columns["95 % interval"], columns["undecided"]
             errors = [log.margins(cells_by_key[row.cell], "wrong", row.t).estimate_mean() for row in rows.itertuples()]
             limits = 100 * np.clip([(error.low, error.high) for error in errors], 0, 1)
-            columns["95 % interval"] = [interval(low, high, 3) for low, high in limits]
+            columns["95 % interval"] = [interval(low, high, 3) if low < high else "-" for low, high in limits]
         if len(set(bounds)) == 1:  # state a common bound once, in the title
             del columns["lower bound"]
             if bounds[0] != "-":
