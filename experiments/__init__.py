@@ -8,11 +8,13 @@ declaration from the experiment's module:
 
 from __future__ import annotations
 
+import runpy
 import sys
+from pathlib import Path
 
-if __name__ != "bandits.experiments":
-    raise ImportError("'experiments' is only a folder of the checkout. Import bandits.experiments instead.")
+if __name__ == "bandits.experiments":
+    from bandits.registry import export_folder
 
-from bandits.registry import export_folder
-
-__all__ = export_folder(sys.modules[__name__])
+    __all__ = export_folder(sys.modules[__name__])
+else:
+    runpy.run_path(str(Path(__file__).parents[1] / "bandits/checkout.py"))["import_user_module"](__name__)
