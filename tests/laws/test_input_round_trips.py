@@ -29,6 +29,7 @@ WORDS = [
     ["f():\n\treturn", "y"],
 ]
 HARD_SEEDS = [1095, 1506]  # a gap in a first row of whole numbers; a tab in most lines of a file with commas
+THREE_EDGES_SEED = 303  # three edges with attributes have the shape of a matrix
 
 
 def judge(is_equal, causes):
@@ -53,9 +54,23 @@ def judge(is_equal, causes):
 # Nested tuples and Prüfer sequences encode only trees, and lxml is optional.
 OMITTED = {"to_nested_tuple", "to_prufer_sequence", "write_graphml_lxml"}
 GRAPH_WRITERS = [*(name for name in dir(nx) if name.startswith(("to_", "write_")) and name not in OMITTED), "lists"]
+VIEWS = {
+    "view of edges": lambda graph: graph.edges,
+    "view of edges, as a dict": lambda graph: dict(graph.edges),
+    "view of nodes": lambda graph: graph.nodes,
+    "edgelist with data": lambda graph: graph.edges(data=True),
+    "edgelist with weights": lambda graph: graph.edges(data="weight") if nx.is_weighted(graph) else list(graph.edges),
+    "adj": lambda graph: graph.adj,
+    "adjacency()": lambda graph: dict(graph.adjacency()),
+    "subgraph": lambda graph: graph.subgraph(graph),
+}
+ORIENTS = ["dict", "list", "series", "split", "tight", "records", "index"]  # of DataFrame.to_dict
+GRAPH_WRITERS += [*VIEWS, *(f"to_pandas_{form}.{orient}" for form in ("adjacency", "edgelist") for orient in ORIENTS)]
 UNLABELLED = {"to_numpy_array", "to_scipy_sparse_array", "lists"}
 GRAPH_CAUSES = {  # by a part of the writer's name
     "adjlist|^lists": "adjacency list",
+    "view of": "pass the graph G itself",
+    r"\.": "data frame|DataFrame|expected neighbours",
     "to_latex|bytes": "the content of a file",
     "write_.*6": "graph6|sparse6",
     "write_latex|network_text": "a drawing",
@@ -86,6 +101,11 @@ def draw_graph(rng, writer):
 def write_graph(graph, nodes, writer, path):
     if writer == "lists":
         return [list(graph[node]) for node in nodes]
+    if writer in VIEWS:
+        return VIEWS[writer](graph)
+    if "." in writer:
+        function, orient = writer.split(".")
+        return getattr(nx, function)(graph).to_dict(orient)
     if writer in UNLABELLED:
         return getattr(nx, writer)(graph, nodelist=nodes)
     if writer.startswith("to_"):
@@ -101,7 +121,8 @@ def try_graph(seed, folder):
     written = write_graph(graph, nodes, writer, folder / "written.txt")
     matrix = nx.to_numpy_array(graph, nodes)
     is_weighted = nx.is_weighted(graph)
-    needs_direction = graph.is_directed() and "edgelist" in writer  # the format does not record it
+    is_edge_list = "edgelist" in writer or (writer == "write_adjlist" and {*map(len, graph.adj.values())} == {1})
+    needs_direction = graph.is_directed() and is_edge_list  # the format does not record it
 
     def is_feedback_graph_equal():
         options = {"directed": True} if needs_direction else {}
@@ -222,7 +243,9 @@ def try_table(seed, folder):
 
 
 @pytest.mark.parametrize("try_input", [try_graph, try_table])
-@pytest.mark.parametrize("seeds", [[*range(56), *HARD_SEEDS], pytest.param(range(56, 2000), marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "seeds", [[*range(56), *HARD_SEEDS, THREE_EDGES_SEED], pytest.param(range(56, 2000), marks=pytest.mark.slow)]
+)
 def test_input_is_played_as_written_or_the_cause_is_named(tmp_path, try_input, seeds):
     for seed in seeds:
         writer, outcome, said = try_input(seed, tmp_path)

@@ -145,6 +145,11 @@ def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) 
     return Graph(matrix.shape[0], ends, entries.data, directed, "matrix", to_names(labels or ()))
 
 
+def is_rounded_zero(weights: FloatArray) -> BoolArray:
+    """Mark the weights that are negative only by rounding in float32, such as 1 minus the rest of a row."""
+    return (weights < 0) & (weights > -1e-6 * min(weights.max(initial=0.0), 1.0))
+
+
 def to_weight(value: Any) -> float:
     """Return an edge's weight as a number, or NaN."""
     try:
