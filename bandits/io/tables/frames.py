@@ -38,10 +38,11 @@ def _as_arrow(data: Any) -> bytes:
 
     frame = convert_to_pandas(data)
     frame = frame.set_axis(map(str, frame.columns), axis=1)
-    for name in frame.columns[frame.dtypes == "object"]:
-        mixed = pd.api.types.infer_dtype(frame[name]).startswith("mixed")  # as after reading a spreadsheet
-        if mixed and not frame[name].map(_is_vector).all():
-            frame[name] = frame[name].map(str, na_action="ignore")
+    for name, column in frame.items():
+        if isinstance(column.dtype, pd.SparseDtype):
+            frame[name] = column.sparse.to_dense()
+        elif _needs_text(column):
+            frame[name] = column.map(str, na_action="ignore")
 
     table = pa.Table.from_pandas(frame, preserve_index=False).replace_schema_metadata().combine_chunks()
     sink = pa.BufferOutputStream()
@@ -49,6 +50,19 @@ def _as_arrow(data: Any) -> bytes:
         file.write_table(table)
     content: bytes = sink.getvalue().to_pybytes()
     return content
+
+
+def _needs_text(column: pd.Series) -> bool:
+    """Return whether Arrow cannot hold a column's values, such as the intervals of ``pandas.cut``."""
+    import pandas as pd
+
+    if column.dtype == "category":
+        return column.cat.categories.inferred_type in ("interval", "period", "mixed", "mixed-integer")
+    if column.dtype != "object":
+        return bool(column.dtype.kind == "c")
+    kind = pd.api.types.infer_dtype(column)
+    is_mixed = kind.startswith("mixed") and not column.map(_is_vector).all()  # as after reading a spreadsheet
+    return is_mixed or kind in ("interval", "period", "complex")
 
 
 def _is_vector(cell: object) -> bool:

@@ -80,3 +80,21 @@ def test_column_of_embeddings_stays_numbers():
     frame = pd.DataFrame({"embedding": [[0.5, 1.0], [2.0, 3.0]], "label": ["a", "b"]})
 
     assert [list(cell) for cell in read_table(frame).frame["embedding"]] == [[0.5, 1.0], [2.0, 3.0]]
+
+
+DOSES = pd.Series(pd.cut([12, 30, 55, 18, 60, 25] * 4, [10, 21, 49, 99]))
+
+
+@pytest.mark.parametrize(
+    "column",
+    [DOSES, DOSES.astype(object), pd.Categorical([1, "low", "high"] * 8), pd.arrays.SparseArray([0, 4, 7] * 8)],
+)
+def test_column_that_arrow_cannot_hold_may_be_the_label_or_unused(column):
+    frame = pd.DataFrame({"weight": np.linspace(50, 90, 24), "sex": ["f", "m"] * 12, "dose": column})
+
+    def list_arms(label):
+        spec = environment("classification", data=frame, label=label, features=["weight"])
+        return set(spec.build(Streams(0, 2)).problem.arm_names)
+
+    assert list_arms("sex") == {"f", "m"}
+    assert list_arms("dose") == set(map(str, column))

@@ -6,6 +6,8 @@ from bandits import environment, trial
 from bandits.io.tables.files import read_table
 
 PLAIN = "visitor,page,spent\nann,A,980\nbob,B,1250\ncho,A,0\n"
+pytestmark = pytest.mark.filterwarnings("ignore:.*is read without a heading")  # see test_short_headers.py
+
 ROWS = [["ann", "A", 980], ["bob", "B", 1250], ["cho", "A", 0]]
 
 
@@ -45,7 +47,10 @@ def read_content(tmp_path, content, name="visits.csv", **options):
         ("".join(f'"{line}"\n' for line in PLAIN.splitlines()), []),
         (PLAIN.encode("utf-16"), []),
         (",visitor,page,spent\n1,ann,A,980\n2,bob,B,1250\n3,cho,A,0\n", []),
-        ("visitor page spent\n1 ann A 980\n2 bob B 1250\n3 cho A 0\n", []),  # as R writes the names of rows
+        (
+            "visitor page spent\n1 ann A 980\n2 bob B 1250\n3 cho A 0\n",
+            ["rows have more cells than the header, so the first column is read without a heading"],
+        ),
     ],
 )
 def test_table_is_the_same_in_every_layout(tmp_path, content, remarks):

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from statistics import mode
 
-from ..layout import fits_numeric_columns, is_data_row, is_empty
+from ..layout import fits_numeric_columns, is_data_row, is_empty, may_be_row_names
 
 MIN_SURE_HEADINGS = 4  # a line with fewer cells may be a title
 
@@ -29,11 +28,11 @@ def find_short_header(rows: Sequence[Sequence[str]], separator: str, *, is_quote
     header = rows[top]
     data = [rows[r] for r in filled[n_above:] if len(rows[r]) == width]
     names = [row[0] for row in data]
-    if len(header) != width - 1 or any(map(is_empty, [*header, *names])) or len(set(names)) < len(names):
+    if len(header) != width - 1 or any(map(is_empty, [*header, *names])):
         return None
     if len(data) < len(filled) - n_above - 1:  # the sample may cut its last row
         return None
-    if not is_quoted and all(re.fullmatch(r"-?\d*[.,]\d+", name) for name in names):  # measurements
+    if not may_be_row_names(names, is_quoted=is_quoted):
         return None
 
     last_cells = [row[-1] for row in data if not is_empty(row[-1])]
