@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from ... import checks
 from ...feedback_graph import FeedbackGraph
-from ...protocol import BoolArray, Feedback, IntArray, Problem
+from ...protocol import Feedback, IntArray, Problem
 from ...text.wording import shorten_text
 from ..checking.observation_checks import check_noise_matrix
 from ..lanes import cut, stack, to_numbers
@@ -111,19 +111,39 @@ def choose_valid_action(problem: Problem, size: int, t: int = 1) -> IntArray:
 
 
 def split_problem(problem: Problem, size: int) -> list[Problem]:
-    """Return the problem of each of the first lanes, with the lane's own graph and ``info``."""
+    """Return the problem of each of the first lanes, in which every axis of replications has length 1."""
     problems = list(islice(cycle(_split_graphs(problem)), size))
     if problem.adjacency_at is not None:
         problems = [problem.follow_adjacency(partial(_select_lane, problem.adjacency_at, lane)) for lane in range(size)]
-    for name, value in (problem.info or {}).items():
-        if isinstance(value, _OwnValues):
-            pairs = zip(problems, cut(value(1), range(size)), strict=True)
-            problems = [lane.replace(info={**(lane.info or {}), name: own}) for lane, own in pairs]
-    return problems
+    return [_narrow_to_lane(lane_problem, lane) for lane, lane_problem in enumerate(problems)]
 
 
-def _select_lane(adjacency_at: Callable[[int], BoolArray], lane: int, t: int) -> BoolArray:
-    return adjacency_at(t)[..., lane : lane + 1]
+def _narrow_to_lane(problem: Problem, lane: int) -> Problem:
+    """Return a problem with one lane's fixed features, absent arms and ``info``."""
+    changes: dict[str, Any] = {}
+    context = problem.context
+    if context is not None and np.ndim(context.features) == 3 and np.shape(context.features)[-1] > 1:
+        changes["context"] = dataclasses.replace(context, features=_copy_lane(context.features, lane))
+    if problem.absent is not None:
+        changes["absent"] = partial(_select_lane, problem.absent, lane)
+
+    info = problem.info or {}
+    for name, value in info.items():
+        if callable(value):
+            own = cut(value(1), [lane])[0] if isinstance(value, _OwnValues) else partial(_select_lane, value, lane)
+            changes.setdefault("info", dict(info))[name] = own
+    return problem.replace(**changes) if changes else problem
+
+
+def _select_lane(values_at: Callable[[int], Any], lane: int, t: int) -> Any:
+    return _copy_lane(values_at(t), lane)
+
+
+def _copy_lane(values: Any, lane: int) -> Any:
+    """Return a lane of an array (.., B) as (.., 1). A value that all lanes share stays as it is."""
+    if np.shape(values)[-1:] in ((), (1,)):
+        return values
+    return np.take(values, [lane], axis=-1)
 
 
 def _split_graphs(problem: Problem) -> list[Problem]:
