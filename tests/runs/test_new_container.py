@@ -154,3 +154,20 @@ def test_code_that_holds_a_token_is_compared(in_new_container, gap, said):
     write_study(gap, top='os.environ["HUB_TOKEN"]')
 
     assert said in in_new_container("run", "study.py", "--out", "run").err
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        "clicks/2026/shop/{}.csv",
+        pytest.param("clicks/20260501120000/shop/{}", marks=slow),
+        pytest.param("s3://bucket/clicks/{}/", marks=slow),
+        pytest.param("clicks_2026_online_shop_{}", marks=slow),
+    ],
+)
+def test_long_name_of_data_is_no_credential(in_new_container, value):
+    write_study('0.75 if "june" in os.environ["DATA_KEY"] else 0.25')
+    for month in ("may", "june"):
+        in_new_container("run", "study.py", "--out", "run", DATA_KEY=value.format(month))
+
+    assert load("run").summary()["regret"].tolist() == [0.75, 0.75]
