@@ -11,7 +11,7 @@ import sys
 import traceback
 from types import TracebackType
 
-from .errors import BanditsError, PlayError, UsageError, get_package, list_user_frames
+from .errors import BanditsError, PlayError, UsageError, get_package, is_library, list_user_frames
 
 _HIDDEN_PACKAGES = ("bandits", "contextlib", "functools")  # the last two add frames around the engine's functions
 _HINT = "Frames inside bandits are hidden; the environment variable BANDITS_TRACEBACK=1 shows them."
@@ -44,6 +44,30 @@ def format_user_bug(error: BaseException | None) -> str:
 def keep_worker_traceback(error: BaseException, text: str) -> None:
     """Attach a traceback to an error as text, because pickling drops frames and causes."""
     vars(error)["_worker_traceback"] = text and f"In a worker process:\n{text}\n"
+    vars(error)["_has_nested_bug"] = _has_nested_bug(error)
+
+
+def format_for_command(error: BaseException) -> str:
+    """Return the traceback to print above a command's error; empty if the message names the user's only line."""
+    from_worker: str = vars(error).get("_worker_traceback", "")
+    if _shows_all_frames():
+        return from_worker + "".join(traceback.format_exception(error))
+    if vars(error).get("_has_nested_bug") or _has_nested_bug(error):
+        return from_worker or format_user_bug(error)
+    return ""
+
+
+def _has_nested_bug(error: BaseException) -> bool:
+    """Return whether a cause of an error, other than a refusal by the engine, has several frames in local files."""
+    return any(
+        sum(not is_library(frame.f_code.co_filename) for frame in list_user_frames(cause.__traceback__)) > 1
+        for cause in _list_causes(error)
+        if not isinstance(cause, BanditsError)
+    )
+
+
+def _shows_all_frames() -> bool:
+    return os.environ.get("BANDITS_TRACEBACK", "") not in ("", "0")
 
 
 def _format_for_ipython(error: BaseException) -> list[str]:
@@ -62,7 +86,7 @@ def _is_raised_by_user_class(error: BaseException) -> bool:
 def _shorten_traceback(error: BaseException, packages: tuple[str, ...] = _HIDDEN_PACKAGES) -> str:
     """Remove the frames of these packages, and the causes inside the engine. Return the text to print first."""
     from_worker: str = vars(error).get("_worker_traceback", "")
-    if os.environ.get("BANDITS_TRACEBACK", "") not in ("", "0"):
+    if _shows_all_frames():
         return from_worker
 
     last_shown = error

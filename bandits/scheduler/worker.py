@@ -16,6 +16,7 @@ import signal
 import sys
 import threading
 import time
+from bdb import BdbQuit
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from importlib import import_module
@@ -33,6 +34,7 @@ from .calls import Call
 from .processes import PRELOADED, UNGUARDED_SCRIPT, start_process
 from .tasks import Task
 
+_DEFAULT_DEBUGGERS = ("", "ray.util.rpdb.set_trace")  # values of PYTHONBREAKPOINT that the user has not chosen
 _READY = "ready\n"  # what a worker writes to its crash pipe once it has started
 
 Work = Task | Call  # both have `what` and a time `limit`, and return errors in the reply
@@ -228,9 +230,16 @@ def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
         file: Descriptor that gets the stack at a time-out.
     """
     import_module(PRELOADED)  # before the clock starts
+    if sys.breakpointhook is sys.__breakpointhook__ and os.environ.get("PYTHONBREAKPOINT", "") in _DEFAULT_DEBUGGERS:
+        sys.breakpointhook = _refuse_breakpoint
     input_recording = recording() if _has_user_code(work, code) else nullcontext()
     with _exit_on_timeout(work.limit, file), input_recording:
         return work.execute(code)
+
+
+def _refuse_breakpoint(*arguments: object, **options: object) -> None:
+    """End the work at ``breakpoint()``, because nobody can answer a debugger's prompt in a worker."""
+    raise BdbQuit("a worker has no terminal")
 
 
 def _has_user_code(work: Work, code: UserCode) -> bool:

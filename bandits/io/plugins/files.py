@@ -25,7 +25,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from types import ModuleType
 
-from ...errors import PluginError, in_one_line
+from ...errors import PluginError, in_one_line, list_user_frames, with_user_line
 from ...registry import PLUGIN_MODULE
 from ..store.cache import has_process_ended
 from .sources import Source, read_local_sources
@@ -237,9 +237,11 @@ def _unload_edited_modules(plugin: Plugin) -> None:
 
 
 def _describe_load_error(error: BaseException, path: str) -> str:
-    """Return an error's type and message in one line, with the last line of the plug-in that was running."""
+    """Return an error's type and message in one line, with the running lines of the plug-in and its module."""
     frames = traceback.walk_tb(error.__traceback__)
     lines = [line for frame, line in frames if get_original(frame.f_code.co_filename) == path]
     if not lines:
         return in_one_line(error)
+    if any(get_original(frame.f_code.co_filename) != path for frame in list_user_frames(error.__traceback__)[-1:]):
+        return f"{with_user_line(error)}, called from line {lines[-1]}"
     return f"{in_one_line(error)} (line {lines[-1]})"
