@@ -37,7 +37,7 @@ def run_trainer(arguments: dict[str, Any], *callbacks: TrainerCallback) -> None:
     """Train as the users of peft do."""
     task = build_trial(arguments)._load_task()
     model = peft.get_peft_model(task.load_model(), peft.LoraConfig(task_type="CAUSAL_LM", target_modules="all-linear"))
-    rows = [{"input_ids": tokens, "labels": tokens} for tokens in task.x[task.parts["train"]]]
+    rows = [{"input_ids": tokens, "labels": tokens} for tokens in task.x[task.parts["train"]].long()]
     pass_rows = arguments["micro_batch"] or arguments["batch_size"]
     with tempfile.TemporaryDirectory() as folder:
         settings = TrainingArguments(

@@ -1,6 +1,8 @@
 """Tiny models, their data, and helpers for the tests of `fine_tune`."""
 
 import json
+import re
+from pathlib import Path
 
 import numpy as np
 import pandas as pd
@@ -9,7 +11,7 @@ import torch
 from PIL import Image
 from torch.nn.functional import cross_entropy, mse_loss
 
-from bandits import trial
+from bandits import load_plugin, trial
 from bandits.neural.batch import Batch
 from bandits.neural.methods.language.encoders import word_tokenizer
 from bandits.neural.methods.peft.fine_tuning.tasks import load_task, write_sentences
@@ -87,6 +89,13 @@ def prepare(spec):
     load_task(instance._source)  # gives the warnings
     torch.manual_seed(1)
     return instance._prepare(instance._load_task().load_model(), Batch(3, [0], CPU).torch_seed)
+
+
+def load_from_guide(name, folder):
+    """Load the plug-in that the guide saves under this name."""
+    guide = (Path(__file__).parents[2] / "docs/language-models.md").read_text(encoding="utf-8")
+    (folder / name).write_text(re.search(rf"{name}`:\s+```python(.*?)```", guide, re.S)[1])
+    load_plugin(folder / name)
 
 
 def load_base(spec, folder=None):

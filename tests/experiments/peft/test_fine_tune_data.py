@@ -271,3 +271,86 @@ def test_images_of_given_splits_reach_the_model_as_by_its_processor(tmp_path, se
     assert (task.classes, inputs["targets"].tolist()) == (["a", "b"], [1])
     assert task.load_model()(expected).last_hidden_state.shape[1] == 1 + 4, "no patch is hidden"
     assert load_task(replace(source, size=16)).x.shape[2:] == (16, 16)
+
+
+def instruct(n, **columns):
+    return [{"instruction": f"Q{k}", "input": "", "output": f"so {k}", **columns} for k in range(n)]
+
+
+def list_questions(task, part="test"):
+    questions = [task.questions[row] for row in task.select_questions(task.division.parts[part])]
+    return [(task.tokenizer.decode(question.prompt), question.reference) for question in questions]
+
+
+def test_prompt_for_generation_does_not_depend_on_the_length_of_the_answer(read):
+    rows = [{"prompt": "abcdefghij"[:k], "completion": "z" * 20} for k in range(1, 11)]
+
+    task = read({"train.csv": rows, "test.csv": rows[7:]}, length=9, generates=True)
+
+    assert list_questions(task) == [(prompt, "z" * 20) for prompt in ("abcdefgh", "abcdefghi", "bcdefghij")]
+    assert "generated from the prompt's last length=9 tokens: 1 test row" in task.description
+
+
+def test_prompt_includes_what_a_template_writes_before_every_answer(read):
+    template = TEMPLATE.replace("]{{", "]{{ '<think></think>' if turn.role == 'assistant' else '' }}{{")
+
+    task = read({"train.jsonl": instruct(9), "test.jsonl": instruct(2)}, template, generates=True)
+
+    assert list_questions(task)[0] == ("[user]Q0$[assistant]<think></think>", "so 0")
+
+
+def test_chats_may_end_without_an_answer_if_they_have_a_reference(read):
+    chats = [[{"role": "user", "content": f"Q{k}"}, {"role": "assistant", "content": "so"}] for k in range(9)]
+    test = [{"messages": turns, "answer": 1250} for turns in (chats[0], chats[1][:1], chats[2] + chats[3][:1])]
+    files = {"train.jsonl": [{"messages": turns} for turns in chats], "test.jsonl": test}
+
+    task = read(files, TEMPLATE, generates=True, answer_column="answer")
+
+    prompts = ["[user]Q0$[assistant]", "[user]Q1$[assistant]", "[user]Q2$[assistant]so$[user]Q3$[assistant]"]
+    assert list_questions(task) == [(prompt, "1250") for prompt in prompts]
+    assert list_questions(task, "validation")[0][1] == "so"
+    assert "train.jsonl has no column answer, so its completions are its references" in task.description
+
+
+@pytest.mark.parametrize(("test", "message"), [({}, "no column.*answer"), ({"answer": ["a", "b"]}, "one reference")])
+def test_test_file_needs_one_reference_in_a_row(read, test, message):
+    files = {"train.jsonl": instruct(9, answer="1"), "test.jsonl": instruct(2, **test)}
+
+    with pytest.raises(BadParameter, match=message):
+        read(files, generates=True, answer_column="answer")
+
+
+def test_date_of_a_template_is_fixed(read):
+    date = "{% set form = '%d %b %Y, %-m' %}{% if strftime_now is defined %}{{ strftime_now(form) }}{% endif %}"
+
+    task = read({"rows.jsonl": instruct(9)}, "\n" + date + TEMPLATE)
+
+    assert min(decode(task, task.x)) == "\n26 Jul 2024, 7[user]Q0$[assistant]so 0"
+
+
+def test_template_can_be_switched_off(read):
+    task = read({"rows.jsonl": instruct(9)}, TEMPLATE, chat_template=False)
+
+    assert min(decode(task, task.x)) == "### User:\nQ0\n\n### Assistant:\nso 0"
+
+
+def test_pieces_give_the_tokens_of_the_whole_table(read, monkeypatch):
+    monkeypatch.setattr("bandits.neural.methods.peft.fine_tuning.texts._PIECE_ROWS", 4)
+    rows = [{"text": f"{k}" + "a" * k, "label": k % 2} for k in range(10)]
+
+    task = read({"rows.csv": rows}, length=7)
+
+    assert sorted(decode(task, task.x)) == [row["text"][:7] for row in rows]
+    assert "cut to their first tokens: 3 rows with more than length=7 tokens" in task.description
+
+
+def test_tasks_are_kept_within_a_limit_and_warn_again(read, monkeypatch):
+    with pytest.warns(UserWarning, match="count as two classes"):
+        first = read({"a.csv": label(range(9)) + label(range(9, 12), label="Yes")})
+    second = read({"b.csv": label(range(9))})
+
+    with pytest.warns(UserWarning, match="count as two classes"):
+        assert load_task(first.source) is first
+    monkeypatch.setattr("bandits.neural.methods.peft.fine_tuning.tasks._MAX_KEPT_BYTES", 1)
+    read({"c.csv": label(range(9))})
+    assert load_task(second.source) is not second

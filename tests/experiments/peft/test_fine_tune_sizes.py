@@ -1,6 +1,5 @@
 """The study `fine_tune` at the sizes of papers: precision, micro-batches, clipping, memory, and several test files."""
 
-import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,7 +10,6 @@ import pytest
 import torch
 from fine_tune_fixtures import CPU, compute_plain_loss, play, prepare
 
-from bandits import load_plugin
 from bandits.errors import BadParameter, PlayError
 from bandits.neural.batch import Batch
 from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
@@ -60,9 +58,7 @@ def test_method_and_head_are_clipped_together_as_in_a_plain_loop(declare):
 @pytest.mark.parametrize(("method", "form"), [("lora", "adapter"), ("full", "model"), ("svfit", "model")])
 def test_bfloat16_has_nearly_the_loss_of_float32_and_saves_its_weights(declare, tmp_path, method, form):
     if method == "svfit":
-        guide = (Path(__file__).parents[3] / "docs/language-models.md").read_text(encoding="utf-8")
-        (tmp_path / "my_tuner.py").write_text(re.search(r"my_tuner.py`:\s+```python(.*?)```", guide, re.S)[1])
-        load_plugin(tmp_path / "my_tuner.py")
+        fine_tune_fixtures.load_from_guide("my_tuner.py", tmp_path)
     spec = declare(method=method, micro_batch=3, max_grad_norm=0.5, lr=0.003, steps=3)
     mixed = spec.with_parameters(precision="bfloat16")
 

@@ -105,16 +105,27 @@ def register_tuner(tuner: T) -> T:
 
 
 def linear_layers(model: Any) -> dict[str, Any]:
-    """Return the linear layers by name, without an output layer or pooler. GPT-2's ``Conv1D`` is stored transposed."""
+    """Return the linear layers by name, without an output layer or pooler. GPT-2's ``Conv1D`` is stored transposed.
+
+    The vision tower of a language model is left out, too.
+    """
     from torch import nn
     from transformers.pytorch_utils import Conv1D
 
     output_layer = model.get_output_embeddings()
+    towers = [] if output_layer is None else list_towers(model)
+    left_out = {output_layer, *(layer for tower in towers for layer in tower.modules())}
     return {
         name: layer
         for name, layer in model.named_modules()
-        if isinstance(layer, nn.Linear | Conv1D) and layer is not output_layer and "pooler" not in name.split(".")
+        if isinstance(layer, nn.Linear | Conv1D) and layer not in left_out and "pooler" not in name.split(".")
     }
+
+
+def list_towers(model: Any) -> list[Any]:
+    """Return the parts of a multimodal model that text does not reach, such as the vision tower and its projector."""
+    parts = dict(getattr(model, "base_model", model).named_children())
+    return [] if parts.pop("language_model", None) is None else list(parts.values())
 
 
 class Probe(Tuner):

@@ -51,6 +51,9 @@ def list_aliases(spec: SpecFields) -> dict[str, str]:
 
 
 def drop_naming_parameters(spec: SpecFields, parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Leave out the ``naming_parameters`` that the registered class lists."""
-    naming = get_class_attribute(spec, "naming_parameters")
+    """Leave out the ``naming_parameters`` that the registered class lists, except where a value changes the log."""
+    naming = set(get_class_attribute(spec, "naming_parameters"))
+    for name, naming_values in get_class_attribute(spec, "_naming_values"):
+        if name in spec.given and spec.given[name] not in naming_values:
+            naming.discard(name)
     return {name: value for name, value in parameters.items() if name not in naming}

@@ -13,6 +13,8 @@ from torch import Tensor
 
 from .task import Task
 
+_MIN_ENDED = 0.25  # share of predicted end tokens; a model that knows the token still misses many ends of free text
+
 
 class Tally(NamedTuple):
     """The outcome of one forward pass in an evaluation.
@@ -22,6 +24,8 @@ class Tally(NamedTuple):
         loss: The sum of the losses of all targets.
         n_targets, n_hits: Numbers of targets, and of those that the largest output predicts.
         n_exact: Number of rows whose whole answer is predicted.
+        n_unended: Number of rows whose answer is predicted, except for its end token.
+        n_ended: Number of rows whose end token is predicted.
         outputs: The outputs of the head; empty for language modelling.
     """
 
@@ -30,6 +34,8 @@ class Tally(NamedTuple):
     n_targets: int
     n_hits: int
     n_exact: int
+    n_unended: int
+    n_ended: int
     outputs: Tensor
 
 
@@ -42,18 +48,44 @@ def list_metrics(task: Task) -> tuple[str, ...]:
     return ("accuracy", "loss", "f1", "matthews") if task.classes else ("loss", "token_accuracy")
 
 
-def count_exact_matches(is_hit: Tensor, spans: Tensor) -> int:
-    """Count the rows of ``is_hit`` (n, length) that are true from the start to the stop of their span (n, 2).
+def count_matches(is_hit: Tensor, spans: Tensor | None) -> dict[str, int]:
+    """Return the counts of rows in a `Tally`, from ``is_hit`` (n, length) and the spans (n, 2) of the answers.
 
     Greedy decoding gives an answer exactly if each of its tokens is the likeliest one after the true earlier tokens.
     """
-    return sum(
-        int(row[start:stop].sum()) == stop - start for row, (start, stop) in zip(is_hit, spans.tolist(), strict=True)
-    )
+    counts = {"n_exact": 0, "n_unended": 0, "n_ended": 0}
+    for row, (start, stop) in enumerate([] if spans is None else spans.tolist()):
+        has_text = int(is_hit[row, start : stop - 1].sum()) == stop - 1 - start
+        has_end = bool(is_hit[row, stop - 1 : stop].any())
+        counts["n_exact"] += has_text and has_end
+        counts["n_unended"] += has_text and not has_end
+        counts["n_ended"] += has_end
+    return counts
+
+
+def warn_of_unlearnt_end(task: Task, tallies: list[Tally]) -> None:
+    """Warn if a model has learnt the answers, but misses the end token of its chat template in most rows.
+
+    Long answers are never wholly right. They count as learnt if most of their tokens are predicted.
+    """
+    if task.answer_spans is None or not set(task.template_ends) - {task.tokenizer.eos_token_id}:
+        return
+    rows = torch.cat([tally.rows for tally in tallies])
+    n_uncut = int((task.answer_spans[rows, 1] <= (task.x[rows] >= 0).sum(1)).sum())
+    has_learnt = any(tally.n_unended for tally in tallies) or compute_metrics(task, tallies, 1)["token_accuracy"] > 0.5
+    if has_learnt and sum(tally.n_ended for tally in tallies) < n_uncut * _MIN_ENDED:
+        end = task.tokenizer.decode(task.template_ends[0])
+        warnings.warn(
+            f"the model predicts the answers, but seldom their end token {end}, which a base model may never "
+            'have learnt. That lowers its scores: add --set "*.chat_template=false"',
+            stacklevel=1,
+        )
 
 
 def compute_metrics(task: Task, tallies: list[Tally], spread: float) -> dict[str, float]:
     """Return the metrics over all targets of some passes. ``spread`` restores the units of standardised scores."""
+    if not tallies:  # the rows have references alone
+        return {}
     rows = torch.cat([tally.rows for tally in tallies])
     loss = 0.0
     for tally in tallies:  # the rounding of `sum` depends on the version of Python

@@ -1,0 +1,167 @@
+"""Greedy generation of answers, in batches.
+
+The forward pass of the training defines an answer. transformers' ``generate`` pads on the left and caches earlier
+tokens, which some methods do not allow. So ``generate`` is first compared with that forward pass, on two prompts.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+import warnings
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from itertools import takewhile
+from typing import Any, NamedTuple
+
+import torch
+from torch import Tensor
+from torch.nn.utils import parametrize
+from torch.nn.utils.rnn import pad_sequence
+
+from bandits.analysis.results.grouping import group_by
+from bandits.errors import AdviceWarning
+from bandits.neural.pipelines.folder import silence_libraries
+
+from ...diffusion.denoisers import SampleMetric
+from ...language.encoders import PADDING
+from .answer_metrics import score_answers
+from .loop import FineTuning, evaluating
+from .task import Task
+
+_COMPARED_TOKENS = 2  # the second token reads the cache
+_TOLERANCE = 5e-3  # of the logits, relative to their spread; TF32 rounds by about 1e-3
+_MIXED_TOLERANCE = 0.2
+_PROGRESS_S = 10.0  # between two progress lines
+
+
+class Answer(NamedTuple):
+    """A generated text without special tokens, and whether ``max_new_tokens`` has cut the text."""
+
+    text: str
+    is_cut: bool
+
+
+def generate_answers(
+    training: FineTuning, rows: Sequence[int], max_new_tokens: int, report: Callable[[str], None] = lambda line: None
+) -> dict[int, Answer]:
+    """Return the answer to each row's prompt; no answers if the model has diverged. ``report`` gets progress lines."""
+    task = training.task
+    prompts = {row: task.questions[row].prompt for row in rows}
+    rows = sorted(rows, key=lambda row: -len(prompts[row]))  # a lack of memory shows in the first batch
+    extremes = [prompts[rows[-1]], prompts[rows[0]]][: training.pass_rows]
+
+    answers: dict[int, Answer] = {}
+    with _open_decoder(training) as decoder:
+        if not decoder.compute_logits(extremes[0][None]).isfinite().all():
+            return answers
+
+        decode = decoder.decode_with_cache
+        groups = [rows]
+        if decoder.has_virtual_tokens or not decoder.agrees_with_training(extremes):
+            groups = list(group_by(rows, lambda row: len(prompts[row])).values())  # equal lengths need no padding
+            if not decoder.agrees_with_training(extremes[:1]):
+                decode = decoder.decode_without_cache
+                advice = "generation is slow, because this method has no generate() that agrees with its forward pass"
+                warnings.warn(advice, AdviceWarning, stacklevel=1)
+
+        due_at = time.monotonic() + _PROGRESS_S
+        for group in groups:
+            for first in range(0, len(group), training.pass_rows):
+                some = group[first : first + training.pass_rows]
+                written = decode([prompts[row] for row in some], max_new_tokens)
+                answers.update(zip(some, map(decoder.read_answer, written.tolist()), strict=True))
+                if time.monotonic() >= due_at:
+                    report(f"{len(answers):,} of {len(rows):,} answers generated")
+                    due_at = time.monotonic() + _PROGRESS_S
+    return answers
+
+
+def compute_answer_metrics(
+    task: Task, rows: Sequence[int], answers: Mapping[int, Answer], metrics: Sequence[SampleMetric]
+) -> dict[str, float]:
+    """Return the metrics of the answers to some rows. A diverged model has no answers, and gets NaN."""
+    if not answers:
+        return {metric.name: math.nan for metric in metrics}
+    texts = [answers[row].text for row in rows]
+    references = [task.questions[row].reference for row in rows]
+    return {metric.name: score_answers(metric, texts, references) for metric in metrics}
+
+
+class _Decoder(NamedTuple):
+    """A model in evaluation mode, and the tokens that end an answer."""
+
+    model: Any
+    task: Task
+    device: torch.device
+    end_tokens: list[int]
+
+    @property
+    def has_virtual_tokens(self) -> bool:
+        """Whether peft puts tokens before the prompt. Padding would come between these tokens and the prompt."""
+        return any(config.is_prompt_learning for config in getattr(self.model, "peft_config", {}).values())
+
+    def compute_logits(self, tokens: Tensor) -> Any:
+        """Return the logits of the training's forward pass, for tokens (n, length) without padding."""
+        tokens = tokens.to(self.device)
+        return self.task.apply(self.model, {"input_ids": tokens, "attention_mask": torch.ones_like(tokens)})
+
+    def agrees_with_training(self, prompts: list[Tensor]) -> bool:
+        """Return whether ``generate`` on a batch gives the first prompt the logits of the training's forward pass."""
+        if not hasattr(type(self.model), "generate"):  # a wrapper's __getattr__ would bypass its forward pass
+            return False
+        output = self._generate(prompts, _COMPARED_TOKENS, output_logits=True)
+        found = torch.stack(output.logits)[:, 0]
+        tokens = torch.cat([prompts[0], output.sequences[0, -len(found) : -1].cpu()])
+        expected = self.compute_logits(tokens[None])[0, -len(found) :]
+        tolerance = _MIXED_TOLERANCE if self.task.is_mixed else _TOLERANCE
+        return bool(((found - expected).std(1) <= tolerance * expected.std(1)).all())
+
+    def decode_with_cache(self, prompts: list[Tensor], n_tokens: int) -> Any:
+        """Return at most ``n_tokens`` new tokens for each prompt, by ``generate``."""
+        output = self._generate(prompts, n_tokens, eos_token_id=self.end_tokens or None)
+        return output.sequences[:, max(map(len, prompts)) :]
+
+    def decode_without_cache(self, prompts: list[Tensor], n_tokens: int) -> Any:
+        """Return the new tokens for prompts of one length, by a whole forward pass for each token."""
+        tokens = torch.stack(prompts)
+        start = tokens.shape[1]
+        for _ in range(n_tokens):
+            tokens = torch.cat([tokens, self.compute_logits(tokens)[:, -1:].argmax(2).cpu()], 1)
+            if torch.isin(tokens[:, start:], torch.tensor(self.end_tokens)).any(1).all():
+                break
+        return tokens[:, start:]
+
+    def read_answer(self, tokens: list[int]) -> Answer:
+        """Return the text before the first end token."""
+        kept = list(takewhile(lambda token: token not in self.end_tokens, tokens))
+        text = self.task.tokenizer.decode(kept, skip_special_tokens=True, clean_up_tokenization_spaces=False)
+        return Answer(text, is_cut=len(kept) == len(tokens))
+
+    def _generate(self, prompts: list[Tensor], n_tokens: int, **options: Any) -> Any:
+        tokens = pad_sequence(prompts, batch_first=True, padding_value=PADDING, padding_side="left").to(self.device)
+        inputs = {"input_ids": tokens.clamp(min=0), "attention_mask": (tokens != PADDING).long()}
+        with self.task.autocast(self.device):
+            return self.model.generate(**inputs, max_new_tokens=n_tokens, return_dict_in_generate=True, **options)
+
+
+@contextmanager
+def _open_decoder(training: FineTuning) -> Iterator[_Decoder]:
+    """Set the model's generation config aside, as it fills every option that a call leaves out. Its end tokens stay."""
+    from transformers import GenerationConfig
+
+    task = training.task
+    model = training.tuner.model
+    configs = {layer: config for layer in model.modules() if (config := vars(layer).get("generation_config"))}
+    end_tokens = {*task.template_ends, task.tokenizer.eos_token_id} - {None}
+    for layer, config in configs.items():
+        named = config.eos_token_id if isinstance(config.eos_token_id, list) else [config.eos_token_id]
+        end_tokens |= task.tokenizer.added_tokens_decoder.keys() & named
+        layer.generation_config = GenerationConfig(do_sample=False, use_cache=True, pad_token_id=0)
+
+    try:
+        with evaluating(model), parametrize.cached(), silence_libraries():
+            yield _Decoder(model, task, training.device, sorted(end_tokens))
+    finally:
+        for layer, config in configs.items():
+            layer.generation_config = config
