@@ -1,0 +1,39 @@
+"""A plain environment with ``compiled=True`` plays compiled inside `multi_agent`."""
+
+import pytest
+from compiled_plays import LATE, play
+
+from bandits import environment
+from bandits.simulation.plain.environment import PlainEnvironment
+
+
+class Fatigue:
+    n_arms = 4
+    reward_range = (0, 1)
+
+    def __init__(self, rng):
+        self.rng = rng
+        self.rates = rng.random(4)
+
+    def step(self, arm):
+        self.rates[arm] *= 0.99
+        return self.rng.random() < self.rates[arm], self.rates.max() - self.rates[arm]
+
+
+VARIANTS = [{"activity": 0.7, "delay": 3}, {"arrival": "random", "n_bandits": 2}]
+
+
+@pytest.mark.parametrize("options", [{}, *(pytest.param(options, marks=pytest.mark.slow) for options in VARIANTS)])
+def test_team_calls_the_compiled_step(options, monkeypatch):
+    def declare(register):
+        return environment("multi_agent", of=register(Fatigue), n_learners=3, **options), "ucb1"
+
+    rounds = []
+    step = PlainEnvironment.step
+    monkeypatch.setattr(PlainEnvironment, "step", lambda self, t, action: rounds.append(t) or step(self, t, action))
+
+    compiled = play(declare, True)
+
+    assert max(rounds) < LATE
+    assert compiled.equals(play(declare, False))
+    assert max(rounds) > LATE
