@@ -121,6 +121,11 @@ class FeedbackGraph:
             graphs.append(FeedbackGraph(start - start[0], self.seen[edges], self.sd[edges]))
         return graphs
 
+    def _join_disjointly(self) -> FeedbackGraph:
+        """Return the disjoint union of a stack, with the same order of edges: arm i of graph g is arm ``g K + i``."""
+        graph = np.repeat(np.arange(self.n_graphs), np.diff(self.start[:: self.n_arms]))
+        return FeedbackGraph(self.start, graph * self.n_arms + self.seen, self.sd)
+
     @property
     def n_arms(self) -> int:
         """Number of arms K."""
@@ -134,7 +139,7 @@ class FeedbackGraph:
     @property
     def degrees(self) -> IntArray:
         """Number of arms that each arm reveals, (K,)."""
-        return np.diff(self.start)
+        return self.start[1:] - self.start[:-1]
 
     @cached_property
     def max_degree(self) -> int:
@@ -144,7 +149,7 @@ class FeedbackGraph:
     @property
     def played(self) -> IntArray:
         """The arm whose play reveals each edge, (E,)."""
-        return np.repeat(np.tile(np.arange(self.n_arms), self.n_graphs), self.degrees)
+        return (np.arange(self.start.size - 1) % self.n_arms).repeat(self.degrees)
 
     @cached_property
     def own_sd(self) -> FloatArray:

@@ -126,7 +126,8 @@ class HorizonIndex(CapturedKernels):
         self._graph = Graph(graph.start, graph.seen, precision, probability, graph.stride)
 
         sweep_every = max(1, math.isqrt(n_arms) // 3)
-        own_sd = np.concatenate([part.own_sd[part.seen] for part in graph.unstack()])
+        union = graph._join_disjointly()
+        own_sd = union.own_sd[union.seen]
         own_precision = _compute_edge_precisions(own_sd, is_bounded=span > 0.0)
         self._rule = Rule(float(information_weight), horizon, low, span, sweep_every, own_precision)
         self._beliefs = Beliefs(*np.zeros((len(Beliefs._fields), n_arms)))

@@ -74,7 +74,7 @@ class UCBN(PooledUCB):
         graph = self.side.graph
         if self.scale is not None:
             return np.full(graph.seen.size, self.scale**-2.0)
-        return np.concatenate([_find_least_precisions(part) for part in graph.unstack()])
+        return _find_least_precisions(graph._join_disjointly())
 
 
 def _find_least_precisions(graph: FeedbackGraph) -> FloatArray:

@@ -348,7 +348,9 @@ class _Edges(NamedTuple):
 
     def matrix(self, arms: IntArray, actions: IntArray, *, sparse: bool) -> Any:
         """Return the matrix of precisions, with a row for each observed arm and a column for each action."""
-        is_included = np.isin(self.seen, arms) & np.isin(self.action, actions)
+        has_row = np.bincount(arms, minlength=self.n_arms) > 0
+        has_column = np.bincount(actions, minlength=self.n_graphs * self.n_arms) > 0
+        is_included = has_row[self.seen] & has_column[self.action]
         entries = np.searchsorted(arms, self.seen[is_included]), np.searchsorted(actions, self.action[is_included])
         if sparse:
             from scipy.sparse import csr_array

@@ -17,7 +17,10 @@ from bandits.protocol import (
 )
 from bandits.theory.information_lp import gaps, graph_bound
 
+from ._instance_cache import cache_by_content
 
+
+@cache_by_content
 def compute_gaussian_bound(
     means: FloatArray, graphs: Sequence[FeedbackGraph], edge_probability: float | Edges, noise_factor: float
 ) -> Bound | None:
@@ -26,6 +29,7 @@ def compute_gaussian_bound(
     return _solve_program("Graves-Lai bound", means, graphs, kind="graves_lai")
 
 
+@cache_by_content
 def compute_family_bound(
     means: FloatArray, graphs: Sequence[FeedbackGraph], edge_probability: float | Edges, terms: FloatArray
 ) -> Bound | None:

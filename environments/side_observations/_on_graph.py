@@ -52,6 +52,7 @@ class OnGraph(BaseEnvironment):
         self._varying_loops = graphs.list_varying_loops()
         self._is_drawn = draws_means or graphs.of_replication is not None
         self._first = streams.first
+        self._played_graphs: dict[int, list[FeedbackGraph]] = {}  # by replication, kept for the bounds
         self._lanes = np.arange(streams.size)
         self.problem = problem
         self._set_graphs(graphs.first, _unite_graphs(graphs.first))
@@ -92,13 +93,14 @@ class OnGraph(BaseEnvironment):
     def use_graphs(self, replications: Sequence[int]) -> None:
         """Play the graphs of these replications, one replication for all lanes or one per lane."""
         by_replication = [self._find_graphs(replication) for replication in replications]
+        self._played_graphs = dict(zip(replications, by_replication, strict=True))
         stacks = [FeedbackGraph.stack(same_turn) for same_turn in zip(*by_replication, strict=True)]
         self._set_graphs(stacks, FeedbackGraph.stack([_unite_graphs(graphs) for graphs in by_replication]))
 
     def _find_graphs(self, replication: int) -> list[FeedbackGraph]:
         if self._source.of_replication is None or replication == self._first:
             return self._source.first
-        return self._source.of_replication(replication)
+        return self._played_graphs.get(replication) or self._source.of_replication(replication)
 
     def _graph_at(self, t: int) -> FeedbackGraph:
         return self.graphs[(t - 1) % len(self.graphs)]

@@ -15,6 +15,8 @@ from bandits.protocol import FloatArray, IntArray
 
 Ends = tuple[IntArray, IntArray]  # of each directed edge: the arm played, and the arm seen
 
+_PAIRS_AT_ONCE = 2**14  # a small graph takes one call of the kernel, and a large graph no K x K array
+
 
 def build_named_edges(name: str, n_arms: int) -> Ends:
     """Return the edges of a built-in graph. Only "revealing" has an explicit self-loop, at the revealing arm."""
@@ -80,14 +82,12 @@ def check_pairs(subject: str, n_arms: int) -> None:
 
 
 @kernel
-def _draw_erdos_renyi_row(
-    key: Key, stream_round: int, first: int, density: float, seen: IntArray, uniforms: FloatArray
-) -> int:
-    """Write one arm's out-neighbours and a uniform for each, and return their number. Draws begin at slot ``first``."""
+def _draw_pairs(key: Key, stream_round: int, first: int, density: float, pairs: IntArray, uniforms: FloatArray) -> int:
+    """Write the pairs ``played * K + seen`` from ``first`` on that get an edge, and their uniforms; return how many."""
     n = 0
-    for j in range(seen.size):
+    for j in range(pairs.size):
         if uniform_at(key, 0, stream_round, first + j) < density:
-            seen[n] = j
+            pairs[n] = first + j
             uniforms[n] = uniform_at(key, 0, stream_round + 1, first + j)
             n += 1
     return n
@@ -106,18 +106,16 @@ def draw_erdos_renyi(key: Key, stream_round: int, n_arms: int, density: float) -
         raise ValueError(f"density must lie in [0, 1], got {density:g}: it is the probability of each edge")
     check_pairs("graph='random'", n_arms)
 
-    row = np.empty(n_arms, dtype=np.int64)
-    row_uniforms = np.empty(n_arms)
-    seen = []
+    pairs = []
     uniforms = []
-    for arm in range(n_arms):
-        n = _draw_erdos_renyi_row(key, stream_round, arm * n_arms, float(density), row, row_uniforms)
-        is_not_loop = row[:n] != arm
-        seen.append(row[:n][is_not_loop])
-        uniforms.append(row_uniforms[:n][is_not_loop])
-
-    played = np.repeat(np.arange(n_arms), [len(arms) for arms in seen])
-    return (played, np.concatenate(seen)), np.concatenate(uniforms)
+    for first in range(0, n_arms**2, _PAIRS_AT_ONCE):
+        block = np.empty(min(_PAIRS_AT_ONCE, n_arms**2 - first), dtype=np.int64)
+        block_uniforms = np.empty(block.size)
+        n = _draw_pairs(key, stream_round, first, float(density), block, block_uniforms)
+        is_not_loop = block[:n] % (n_arms + 1) != 0
+        pairs.append(block[:n][is_not_loop])
+        uniforms.append(block_uniforms[:n][is_not_loop])
+    return np.divmod(np.concatenate(pairs), n_arms), np.concatenate(uniforms)
 
 
 @kernel
