@@ -78,6 +78,18 @@ def _has_nan(values: FloatArray) -> bool:
     return has_nan
 
 
+def select_largest(scores: FloatArray, absent: BoolArray | None) -> IntArray:
+    """Do `ScorePolicy.largest_number` for n plays, where ties go to the first arm: both arrays are (K, n)."""
+    if absent is not None:
+        _mask_indices(absent, scores)
+    arms = np.empty(scores.shape[1], dtype=np.int64)
+    best = np.empty(arms.size)
+    argmax(scores, arms, best)
+    if _has_nan(best):
+        _refuse_nan()
+    return arms
+
+
 def _refuse_nan() -> None:
     raise FloatingPointError(
         "an arm's score is NaN: remove NaN and infinite features and rewards, and rescale large ones"

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import math
 import warnings
+from copy import copy
 
 import numpy as np
 
 from bandits import checks
 from bandits.errors import NeedsUnitRewards, UnsupportedProblem
-from bandits.protocol import BoolArray, FloatArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.simulation.cell import agent_gets_notes
 from bandits.text.recommendations import recommend
 
@@ -167,6 +168,15 @@ class NoiseLevel:
         self.mean += error / n
         self.squares += error * (error - error / n)
         self._estimate(n)
+
+    def see_each(self, reward: FloatArray, lanes: IntArray) -> None:
+        """Do `see` for a learnt level in n different lanes, in a time that does not depend on B: both are (n,)."""
+        arrays = {name: value for name, value in vars(self).items() if isinstance(value, np.ndarray)}
+        selected = copy(self)
+        vars(selected).update({name: array[lanes] for name, array in arrays.items()})
+        selected.see(reward, np.ones(lanes.size, dtype=np.bool_))
+        for name, array in arrays.items():
+            array[lanes] = getattr(selected, name)
 
     def see_all(self, rewards: FloatArray) -> None:
         """Learn from the same rewards (n,) in every replication. Up to rounding, this equals `see` for each reward."""

@@ -26,16 +26,20 @@ References:
 from __future__ import annotations
 
 import math
+from typing import Any
+
+import numpy as np
 
 from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
-from .._policy import Tie
+from .._policy import Tie, select_largest
 from .._rewards import NoiseLevel, reward_scale, warn_of_unknown_scale
-from ._linear import LinearPolicy, resolve_parameter_norm
+from ._linear import LinearPolicy, add_widths, as_arm_features, resolve_parameter_norm
+from ._regression.own_rounds import learn_each, predict_each
 
 __all__ = ["LinUCB", "LinUCBDisjoint"]
 
@@ -93,6 +97,22 @@ class LinUCB(LinearPolicy):
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         level = self.noise.level if self.noise else 1.0
         self.optimistic(x, self.alpha * level, out)
+
+    def _can_play_own_rounds(self) -> bool:
+        # Lanes are allocated at once. Where arms have features, a batch is sized for one model per learner, not K.
+        return self._tie is None and not (self.disjoint and self.context.per_arm)
+
+    def _act_each(self, rounds: IntArray, lanes: IntArray, context: Any, absent: BoolArray | None) -> IntArray:
+        self._x = as_arm_features(context)
+        scores, squares = predict_each(self.models, lanes, self._x, self.n_arms)
+        level = np.take(self.noise.level, lanes) if self.noise else np.ones(lanes.size)
+        add_widths(squares, self.alpha * level, scores)
+        return select_largest(scores, absent)
+
+    def _update_each(self, rounds: IntArray, lanes: IntArray, arms: IntArray, rewards: FloatArray) -> None:
+        if self.noise:
+            self.noise.see_each(rewards, lanes)
+        learn_each(self.models, rounds, lanes, arms, self._x, rewards)
 
 
 @register_agent("linucb_disjoint", source="Li et al. (2010), Alg. 1")

@@ -20,6 +20,7 @@ from ..registry import Entry
 from ..version import __version__
 
 _LOOP_KERNELS = {"round_kernels", "round_kernel", "revealing_kernel"}  # repeat a round, for the compiled loop
+_OWN_ROUNDS = {"_can_play_own_rounds", "_act_each", "_update_each"}  # repeat a round, for arriving learners
 _SHORTCUTS = {"learn_each", "update_some", "_update_outer_where"}  # may be called in place of update
 _FALSE_IN_COPIES = {"self._can_skip_index()", "is_built_in(self.index)"}  # the conditions of fused kernels
 _LINE_LENGTH = 120
@@ -106,7 +107,7 @@ def _remove_fast_paths(module: ast.Module, lines: list[str]) -> Iterator[_Edit]:
     """Remove the kernels of the compiled loop, and the branches of methods that only built-in classes take."""
     members = (member for node in module.body if isinstance(node, ast.ClassDef) for member in node.body)
     for method in (member for member in members if isinstance(member, ast.FunctionDef)):
-        if method.name in _LOOP_KERNELS:
+        if method.name in _LOOP_KERNELS | _OWN_ROUNDS:
             yield _replace_node(method)
             continue
 

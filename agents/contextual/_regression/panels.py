@@ -35,9 +35,11 @@ def locate_panel_rows(i: int, d: int) -> Starts:
 
 @lean_kernel
 def add_outer(matrix: FloatArray, d: int, weight: float, x: FloatArray) -> None:
-    """Compute ``matrix += weight x x'``, for d >= 8."""
+    """Compute ``matrix += weight x x'``."""
     p = 0
-    for i in range(8):
+    for i in range(8):  # a constant range, which the compiler can unroll
+        if i == d:
+            return
         for j in range(i + 1):
             matrix[unsigned(p + j)] += weight * x[i] * x[j]
         p += i + 1

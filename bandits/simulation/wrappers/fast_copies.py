@@ -33,11 +33,15 @@ class SupportsOwnRounds(Protocol):
 
     @abstractmethod
     def _can_play_own_rounds(self) -> bool:
-        """Return whether the agent uses no random numbers, context or horizon, and ``learn_each`` ignores the round."""
+        """Return whether the agent uses no random numbers or horizon."""
 
     @abstractmethod
-    def _act_each(self, rounds: IntArray, lanes: IntArray, absent: BoolArray | None) -> IntArray:
-        """Return the arms of n lanes, (n,), each in its own round, (n,), and with its sleeping arms, (K, n)."""
+    def _act_each(self, rounds: IntArray, lanes: IntArray, context: Any, absent: BoolArray | None) -> IntArray:
+        """Return the arms (n,) of n lanes, each with its own round (n,), context (.., n) and sleeping arms (K, n)."""
+
+    @abstractmethod
+    def _update_each(self, rounds: IntArray, lanes: IntArray, arms: IntArray, rewards: FloatArray) -> None:
+        """Learn from n plays, in their order. An agent that remembers its round gets the plays of `_act_each`."""
 
 
 class CopyBatch:
@@ -59,14 +63,14 @@ class CopyBatch:
             return False
         return stands_for(agent, "_act_each") and agent._can_play_own_rounds()
 
-    def act(self, slots: IntArray, absent: BoolArray | None) -> IntArray:
-        """Return the arms of n copies, whose sleeping arms are (K, n)."""
-        arms: IntArray = self._agent._act_each(self._rounds[slots], slots, absent)
+    def act(self, slots: IntArray, contexts: FloatArray | None, absent: BoolArray | None) -> IntArray:
+        """Return the arms of n copies, whose contexts are (.., n) and whose sleeping arms are (K, n)."""
+        arms: IntArray = self._agent._act_each(self._rounds[slots], slots, contexts, absent)
         return arms
 
     def learn(self, slots: IntArray, arms: IntArray, rewards: FloatArray) -> None:
         """Let the copies learn from n plays, in their order."""
-        self._agent.learn_each(0, arms, rewards, slots)
+        self._agent._update_each(self._rounds[slots], slots, arms, rewards)
 
 
 class CopyTables:

@@ -6,6 +6,8 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Problem, Streams, agent, environment, index_policy
+from bandits.agents.contextual._regression import ridge
+from bandits.agents.contextual.linucb import LinUCB
 from bandits.agents.stochastic.ucb1 import UCB1
 from bandits.fast_paths import allow_fast_paths
 from bandits.simulation.cell import Cell
@@ -117,12 +119,72 @@ def test_copies_read_their_own_contexts(name, options, compare_paths):
     assert compare_paths(make_team(PER_ARM, options), agent(name)) < 0.8
 
 
+class Ratings:
+    """Rewards of 1 to 5 stars, from which LinUCB learns its scale. One arm sleeps in each round."""
+
+    def __init__(self, streams):
+        self.inner = PER_ARM.build(streams)
+        self.problem = self.inner.problem.replace(noise_sd=None, reward_range=(1.0, 5.0), absent=self.mark)
+
+    def mark(self, t):
+        return np.arange(4)[:, None] == t % 4
+
+    def observe(self, t):
+        return self.inner.observe(t)
+
+    def step(self, t, action):
+        feedback = self.inner.step(t, action)
+        return Feedback(np.clip(np.round(3 + 2 * feedback.reward), 1, 5), feedback.regret)
+
+
+class Pessimist(LinUCB):
+    def score(self, t, x, out):
+        self.optimistic(x, -0.3, out)
+
+
+def test_linucb_plays_as_lanes_unless_it_is_changed(compare_paths):
+    team = make_team(environment(Ratings), ARRIVING)
+    assert compare_paths(team, agent("linucb")) == 0
+    assert compare_paths(team, agent(Pessimist)) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [ACTIVE, ARRIVING], ids=["active", "arriving"])
+def test_lanes_of_linucb_serve_disjoint_models_graphs_and_clusters(options, compare_paths):
+    linucb = agent("linucb", alpha=0.3, ridge=0.7)
+    clusters = make_team(PER_ARM, options | {"assignment": [1, 0, 1]})
+    assert compare_paths(make_team(PER_ARM.with_parameters(shared=True), options), agent("linucb_disjoint")) == 0
+    assert compare_paths(make_team(environment("graph_feedback", of=PER_ARM, graph="cycle"), options), linucb) == 0
+    assert compare_paths(clusters, agent("centralised", learner=linucb)) == 0
+    assert compare_paths(clusters, agent("ucb1")) == 0
+    assert compare_paths(clusters, agent("linucb", tie="random")) > 0
+
+
+@pytest.mark.parametrize("n_features", [3, *(pytest.param(d, marks=pytest.mark.slow) for d in (1, 7, 8, 11, 33))])
+@pytest.mark.parametrize("name", ["linucb", "linucb_disjoint"])
+def test_lanes_of_linucb_have_the_bits_of_a_batch_also_after_a_refresh(name, n_features):
+    world = PER_ARM.with_parameters(n_features=n_features, shared=name != "linucb").build(Streams(3, 2))
+    batch, copies = (agent(name, alpha=0.3).build(world.problem, Streams(3, size)) for size in (2, 5))
+    lanes = np.array([4, 1])
+
+    for t in range(1, ridge.REFRESH + 20):
+        context = world.observe(t)
+        action = batch.act(t, context)
+        assert np.array_equal(copies._act_each(np.full(2, t), lanes, context, None), action)
+        feedback = world.step(t, action)
+        batch.update(t, action, feedback)
+        copies._update_each(np.full(2, t), lanes, action, feedback.reward)
+
+    for table, expected in zip(copies.models._tables, batch.models._tables, strict=True):
+        assert np.array_equal(table[..., lanes], expected)
+
+
 @pytest.mark.slow
 def test_delayed_contexts_play_in_python(compare_paths):
     assert compare_paths(make_team(PER_ARM).late(delay=3), agent("linucb")) == 1
 
 
-@pytest.mark.parametrize(("name", "of"), [("ucb1", COINS), ("imed", COINS), ("linucb", PER_ARM)])
+@pytest.mark.parametrize(("name", "of"), [("ucb1", COINS), ("imed", COINS), ("linucb", PER_ARM), ("lin_ts", PER_ARM)])
 def test_pickled_copies_play_on_alike(name, of):
     def list_actions(is_fast):
         cell = Cell(make_team(of), agent(name), 3, CHECKPOINTS, 2)
