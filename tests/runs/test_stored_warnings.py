@@ -162,7 +162,7 @@ def test_repeated_draws_are_named_on_every_instance_and_in_every_call():
 def test_warning_on_a_file_ends_when_its_parameter_is_changed(tmp_path):
     (tmp_path / "means.csv").write_text("arm,mean\na,0.2\nb,0.5\nc,0.1\nTotal,0.8\n")
     with pytest.warns(UserWarning, match="Total"):
-        instance = environment("side_information", means=str(tmp_path / "means.csv"), graph="cycle")
+        instance = environment("bernoulli_side_observations", means=str(tmp_path / "means.csv"), graph="cycle")
     assert "Total" in print_quietly(instance.with_parameters(delay=1), "ucb1")
     assert "Total" not in print_quietly(instance.with_parameters(means=[0.2, 0.4, 0.3]), "ucb1")
 
