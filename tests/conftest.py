@@ -12,13 +12,14 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, chdir, contextmanager, redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass
-from functools import cache, partial
+from functools import cache, partial, wraps
 from pathlib import Path
 from types import SimpleNamespace
 from weakref import WeakKeyDictionary
 
 import pytest
 import snippets
+from ray_nodes import skip_after_timeout
 
 from bandits import registry
 from bandits.cli import main
@@ -27,6 +28,8 @@ from bandits.io.plugins import files as plugins
 from bandits.numerics import compiled
 from bandits.numerics.compile_notice import notice
 from bandits.runs import provenance, run
+from bandits.scheduler.ray_address import RayTimedOut
+from bandits.scheduler.ray_backend import RayBackend
 
 gc.set_threshold(20_000, 50, 100)  # hundreds of thousands of objects are imported, which need not be searched so often
 atexit.register(gc.unfreeze)  # else DuckDB reports what was frozen as leaked
@@ -89,6 +92,23 @@ def the_checkout_stays_as_it_is():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(run, "read_commit", cache(run.read_commit))
         patch.setattr(provenance, "engine_digest", cache(provenance.engine_digest))
+        yield
+
+
+@pytest.fixture(autouse=True, scope="session")
+def timeout_of_ray_ends_the_test():
+    """After two time-outs, a run would go on in a pool, and its test would say nothing about Ray."""
+    run_tasks = RayBackend.run
+
+    @wraps(run_tasks)
+    def run_or_skip(backend, next_task):
+        try:
+            yield from run_tasks(backend, next_task)
+        except RayTimedOut:
+            skip_after_timeout()
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(RayBackend, "run", run_or_skip)
         yield
 
 

@@ -22,6 +22,10 @@ class NoRayHere(UsageError):
     """No Ray can be started on this machine."""
 
 
+class RayTimedOut(NoRayHere):
+    """A local Ray has not started within its fixed time limit, as happens on a busy machine."""
+
+
 def need_ray() -> None:
     """Raise `NoRayHere` unless Ray is installed."""
     if importlib.util.find_spec("ray") is None:

@@ -40,7 +40,7 @@ from ..version import __version__
 from .assigned_gpus import keep_visible_gpus
 from .gpu_state import get_loading_seconds
 from .nodes import DriverSetup, Node
-from .ray_address import NoRayHere, use_token
+from .ray_address import NoRayHere, RayTimedOut, use_token
 from .ray_jobs import JobHandle, PackedJob
 from .tasks import Result, Task
 from .worker import execute_in_time
@@ -100,6 +100,7 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
     _leave_current_folder()
 
     session_folder = None
+    older_sessions = _list_sessions()  # a former process may have had the same id
     try:
         session_folder = _connect_to_ray(ray, address, workers)
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver handles this signal by closing the connection
@@ -117,6 +118,12 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
                 dispatcher.store_job(message)
             else:
                 dispatcher.submit(message)
+    except NoRayHere as error:
+        for session_folder in _list_sessions() - older_sessions:
+            outbox.send(LocalSession(Path(session_folder)))
+        outbox.send(error)
+        with suppress(OSError):
+            connection.poll(None)  # the driver finds Ray's processes only while their parent lives
     except UsageError as error:
         outbox.send(error)
     except (EOFError, OSError):  # the driver has what it wanted, or is gone
@@ -384,6 +391,14 @@ def _leave_current_folder() -> None:
     os.chdir(CHECKOUT or os.sep)
 
 
+def _list_sessions() -> set[str]:
+    """Return Ray's log folders that are named after this process. A start that fails does not return its folder."""
+    with suppress(ImportError, AttributeError):  # private names of Ray's, which may go
+        root = import_module("ray._common.utils").get_default_ray_temp_dir()
+        return set(map(str, Path(root).glob(f"session_*_{os.getpid()}")))
+    return set()
+
+
 def remove_session(folder: Path) -> None:
     """Remove a Ray session's logs and the link to them: Ray would not replace a dangling link."""
     with suppress(OSError):
@@ -420,12 +435,18 @@ def _connect_to_ray(ray: ModuleType, address: str | None, workers: int) -> str |
         return str(context.address_info["session_dir"])
     except UsageError:
         raise
-    except Exception as error:  # if the node does not come up in time, Ray raises a bare Exception
+    except Exception as error:
         reason = str(error).partition("\n")[0]
         if address is None:
-            raise NoRayHere(f"Ray cannot start here ({reason})") from error
+            kind = RayTimedOut if is_timeout(error) else NoRayHere
+            raise kind(f"Ray cannot start here ({reason})") from error
         remedy = "start the run on a machine of the cluster, where 'ray start' was called"
         raise UsageError(f"cannot join the Ray cluster at {address} ({reason}): {remedy}") from error
+
+
+def is_timeout(error: Exception) -> bool:
+    """Return whether an error of Ray's start is a time-out. Ray raises a bare `Exception` for some."""
+    return bool(re.search("timed ?out|timeouterror|deadline exceeded", repr(error), re.IGNORECASE))
 
 
 def _explain_gpu_shortage(task: Task, may_grow: bool) -> str:

@@ -6,8 +6,18 @@ import os
 import subprocess
 import sys
 import tempfile
+from contextlib import suppress
+
+import psutil
+import pytest
 
 QUIET = {"RAY_USAGE_STATS_ENABLED": "0", "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0"}
+TIMED_OUT = "timed out"  # the cluster's answer in place of its address, or of a confirmation
+
+
+def skip_after_timeout() -> None:
+    """Skip the test, because Ray's time limit is fixed. In CI, fail instead: there the tests of Ray must run."""
+    (pytest.fail if os.environ.get("CI") else pytest.skip)("Ray's start has timed out: the machine is too busy")
 
 
 class Nodes:
@@ -20,6 +30,14 @@ class Nodes:
     """
 
     def __init__(self, head_cpus: int = 1, head_gpus: int = 0, **environment: str) -> None:
+        for _ in range(2):
+            self._start(head_cpus, head_gpus, environment)
+            if self.address != TIMED_OUT:
+                return
+            self.__exit__()
+        skip_after_timeout()
+
+    def _start(self, head_cpus: int, head_gpus: int, environment: dict[str, str]) -> None:
         # a short prefix, since paths of sockets are limited
         self._folder = tempfile.TemporaryDirectory(prefix="ray")
         environment = os.environ | QUIET | {"RAY_TMPDIR": self._folder.name} | environment
@@ -50,7 +68,10 @@ class Nodes:
 
     def _send(self, command: str) -> None:
         print(command, file=self._process.stdin, flush=True)
-        assert self._process.stdout.readline() == f"{command}\n"
+        answer = self._process.stdout.readline().strip()
+        if answer == TIMED_OUT:
+            skip_after_timeout()
+        assert answer == command
 
 
 def serve(head_cpus: int, head_gpus: int) -> None:
@@ -77,4 +98,14 @@ def serve(head_cpus: int, head_gpus: int) -> None:
 
 
 if __name__ == "__main__":
-    serve(*map(int, sys.argv[1:]))
+    from bandits.scheduler.ray_relay import is_timeout
+
+    try:
+        serve(*map(int, sys.argv[1:]))
+    except Exception as error:
+        if not is_timeout(error):
+            raise
+        for child in psutil.Process().children(recursive=True):
+            with suppress(psutil.Error):
+                child.kill()
+        print(TIMED_OUT, flush=True)

@@ -11,6 +11,7 @@ import time
 from contextlib import suppress
 from multiprocessing import Pipe
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -135,12 +136,70 @@ def test_pool_is_used_if_ray_cannot_start(tmp_path, monkeypatch):
     assert RunFolder.open(tmp_path / "run").facts()["backend"] == "pool"
 
 
-def test_node_startup_timeout_raises_no_ray_here(monkeypatch):
+def test_node_startup_timeout_is_recognised(monkeypatch):
     monkeypatch.setattr(ray_relay, "leave_out_api_server", Mock())
     overloaded = Mock(init=Mock(side_effect=Exception("The current node timed out during startup.")))
 
-    with pytest.raises(ray_address.NoRayHere, match="timed out"):
+    with pytest.raises(ray_address.RayTimedOut, match="timed out"):
         ray_relay._connect_to_ray(overloaded, None, 1)
+
+
+def time_out_in_start(connection, pids: Path, *arguments) -> None:
+    """Act as the relay, with a real Ray that times out after it has started its processes."""
+    from ray._private import services
+
+    def time_out(*_):
+        time.sleep(0.5)  # so that the node starts processes of its own
+        with pids.open("a") as file:
+            print(*(child.pid for child in psutil.Process().children(recursive=True)), file=file)
+        raise Exception("The current node timed out during startup.")
+
+    services.get_node = time_out
+    ray_relay.relay(connection, *arguments)
+
+
+def wait_until_ended(pid: int) -> None:
+    with suppress(psutil.NoSuchProcess):
+        child = psutil.Process(pid)
+        for _ in range(300):
+            if child.status() == psutil.STATUS_ZOMBIE:
+                return
+            time.sleep(0.1)
+        pytest.fail("a process of Ray is still running")
+
+
+@pytest.mark.parametrize(("timeouts", "backend"), [pytest.param(1, "ray", marks=pytest.mark.slow), (2, "pool")])
+def test_start_that_times_out_is_tried_once_more_and_leaves_nothing(timeouts, backend, tmp_path, monkeypatch):
+    starts = []
+
+    def start_relay(relay, *arguments, **environment):
+        starts.append((time_out_in_start, tmp_path / "pids") if len(starts) < timeouts else (relay,))
+        return start_process(*starts[-1], *arguments, **environment)
+
+    monkeypatch.setattr(ray_backend, "start_process", start_relay)
+    if backend == "pool":
+        monkeypatch.setattr(RayBackend, "run", inspect.unwrap(RayBackend.run))  # without the skip of conftest.py
+
+    with TemporaryDirectory(prefix="ray") as logs:  # a short name: sockets lie there
+        monkeypatch.setenv("RAY_TMPDIR", logs)
+        (other := Path(logs, "ray", "session_of_another_run_1")).mkdir(parents=True)
+        assert start(STUDY, tmp_path / "run", Settings("ray", workers=1)).failures == []
+        for pid in (tmp_path / "pids").read_text().split():
+            wait_until_ended(int(pid))
+        assert list(other.parent.iterdir()) == [other]
+
+    assert len(starts) == 2
+    assert RunFolder.open(tmp_path / "run").facts()["backend"] == backend
+
+
+@pytest.mark.parametrize(("ci", "outcome"), [("", pytest.skip), ("1", pytest.fail)])
+def test_second_timeout_skips_a_test_except_in_ci(ci, outcome, tmp_path, monkeypatch):
+    monkeypatch.setenv("CI", ci)
+    monkeypatch.setattr(RayBackend, "_run_with_relay", Mock(side_effect=ray_address.RayTimedOut("too slow")))
+
+    with pytest.raises(BaseException, match="timed out") as caught:
+        start(STUDY, tmp_path / "run", Settings("ray", workers=1))
+    assert caught.type is outcome.Exception
 
 
 def test_run_ends_when_the_cluster_stops_listening(port, monkeypatch):
@@ -187,13 +246,7 @@ def session(tmp_path, monkeypatch):
 def test_relay_that_is_too_slow_to_clean_up_leaves_nothing_behind(session, tmp_path):
     assert session(dies=False) == []
 
-    with suppress(psutil.NoSuchProcess):
-        child = psutil.Process(int((tmp_path / "pid").read_text()))
-        for _ in range(300):
-            if child.status() == psutil.STATUS_ZOMBIE:
-                return
-            time.sleep(0.1)
-        pytest.fail("a process of Ray is still running")
+    wait_until_ended(int((tmp_path / "pid").read_text()))
 
 
 def test_logs_stay_if_ray_has_died(session):
