@@ -63,6 +63,14 @@ def models(tmp_path_factory):
     return folder
 
 
+@pytest.mark.slow
+def test_classifier_rewards_images_on_the_gpu(models, gpu):
+    trial = NoisePipeline(model=str(models / "pixels"), classifier=str(models / "classifier"), label="cat", steps=2)
+    batch = Batch(1, [0], gpu)
+
+    assert trial._reward_function(batch)(torch.zeros(2, 3, 8, 8, device=gpu)).device == gpu
+
+
 def run_trial(trial, replications=(0,)):
     batch = Batch(1, replications, CPU, MODELS)
     trial.run(batch)

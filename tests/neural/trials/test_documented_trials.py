@@ -124,6 +124,8 @@ def test_mlflow_has_a_finished_run_for_each_replication(run_with_listener, tmp_p
 def test_offline_wandb_keeps_every_metric(run_with_listener, tmp_path, monkeypatch):
     monkeypatch.setenv("WANDB_MODE", "offline")
     monkeypatch.setenv("WANDB_ERROR_REPORTING", "false")
+    for probe in ("META", "STATS", "MACHINE_INFO"):  # the test needs no description of the machine or its cloud
+        monkeypatch.setenv(f"WANDB_X_DISABLE_{probe}", "true")
     pytest.importorskip("wandb", reason="no wandb")
 
     logged = run_with_listener("to_wandb.py")
