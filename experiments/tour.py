@@ -2,7 +2,8 @@
 
 Each setting has one instance, played by the agent that we recommend and by two simple controls. One control has its
 defaults. The other is the best built-in agent of ``benchmarks/regret/tour_controls.py``, which tunes a width for the
-instance on another seed. The recommended agents are not tuned. ``make quickstart`` runs this.
+instance on another seed. The recommended agents are not tuned. The first setting also has `lp_thompson`, which explores
+as the linear program (LP) of the lower bound prescribes. ``make quickstart`` runs this.
 
 The instances show where the recommended agents help, and resemble those on which these were designed. They do not help
 everywhere: Thompson sampling is enough on most small feedback graphs, sharing needs learners with the same bandit, and
@@ -16,7 +17,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from bandits import agent, environment, register_experiment, run_as_script
-from bandits.experiments._pinned_tour import Tour
+from bandits.experiments._pinned_tour import LP_LABEL, Tour
 from bandits.simulation.specs import Spec
 
 if TYPE_CHECKING:
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
 
 ENVIRONMENTS: list[Spec] = []
 AGENTS: list[Spec] = []
+# Without red, which many readers cannot tell from the green beside it
+_COLOURS = [f"tab:{name}" for name in ("blue", "orange", "green", "purple", "brown", "pink", "gray", "olive", "cyan")]
 
 
 def _add_setting(title: str, instance: Spec, *, recommended: Spec, control: Spec, tuned: Spec) -> None:
@@ -57,6 +60,7 @@ _add_setting(
     control=agent("linucb_disjoint"),  # textbook LinUCB
     tuned=agent("linucb_disjoint", alpha=44.0, ridge=1.0),
 )
+AGENTS.append(agent("lp_thompson").named(LP_LABEL).in_group(ENVIRONMENTS[0].groups[0]))
 
 
 def figures(log: Log) -> Iterator[tuple[str, Figure]]:
@@ -67,6 +71,7 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
     figure = Figure(figsize=(3.9 * len(settings), 3.4), layout="constrained")
     for setting, panel in zip(settings, figure.subplots(1, len(settings), squeeze=False)[0], strict=True):
         cells = log.select(environments=[setting]).cells
+        panel.set_prop_cycle(color=_COLOURS)
         for cell in cells:
             curve = log.curve(cell)
             (line,) = panel.plot(curve.t, curve.mean, label=cell.agent, linewidth=2)
@@ -79,7 +84,7 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
         panel.set_xlabel("round")
         panel.set_ylabel("regret" if first.n_learners is None else "regret of all learners")
         panel.set_xlim(0, first.horizon)
-        panel.set_ylim(0, 1.45 * panel.get_ylim()[1])  # room for the legend
+        panel.set_ylim(0, 1.55 * panel.get_ylim()[1])  # room for the legend
         panel.legend(loc="upper left", frameon=False, fontsize=9)
         panel.spines[["top", "right"]].set_visible(False)
     yield "tour", figure

@@ -21,12 +21,20 @@ from bandits.scheduler.settings import Settings
 def test_pinned_tour_plays_the_recommended_agents_of_its_release(release, names):
     tour = EXPERIMENT.replace(release=release).smoked()
 
-    recommended = tour.agents[::3]
+    recommended = tour.agents[:9:3]
 
     assert [player.label for player in recommended] == [f"{name} (recommended)" for name in names]
     assert [player.name for player in recommended] == names
     assert [player.groups for player in recommended] == [instance.groups for instance in tour.environments]
     assert {player.release for player in tour.agents} == {release}
+
+
+def test_lp_agent_follows_the_nine_cells_that_a_pin_keeps():
+    *others, last = EXPERIMENT.cells()
+
+    assert (last.agent.name, last.environment.name) == ("lp_thompson", "gaussian_side_observations")
+    assert [cell.label for cell in others] == [cell.label for cell in EXPERIMENT.replace(release="0.12.0").cells()]
+    assert len(others) == 9
 
 
 @pytest.mark.slow
@@ -55,7 +63,7 @@ def test_added_agent_plays_the_selected_setting(bandits, tmp_path):
 
 @pytest.mark.slow
 def test_recommended_agents_beat_the_default_controls(tmp_path):
-    untuned = [player for player in EXPERIMENT.agents if "tuned" not in player.label]
+    untuned = [player for player in EXPERIMENT.agents if player.label.endswith(("(recommended)", "(control)"))]
 
     start(
         EXPERIMENT.replace(agents=untuned, horizon=3_000, replications=16),
