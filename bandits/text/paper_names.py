@@ -39,6 +39,7 @@ PAPER_NAMES = (
     PaperName("Linear TS", "lin_ts"),
     PaperName("Laplace-TS", "logistic_thompson"),
     PaperName("BTS, Bootstrap TS", "bootstrapped_linear"),
+    PaperName("TH Lasso, TH Lasso bandit", "thresholded_lasso"),
     PaperName("IGW", "squarecb"),
     PaperName("Bernoulli TS, Beta-TS", "thompson_beta"),
     PaperName("Gaussian TS", "thompson_gaussian"),

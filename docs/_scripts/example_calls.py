@@ -100,6 +100,9 @@ BY_AGENT: dict[str, Study] = split_names(
         ),
         "logistic_thompson": replace(BY_FOLDER["contextual"], parameters={"link": "logistic"}),
         "ecolog glm_ucb gloc ucb_glm": Study("linear", "logistic_thompson uniform", 300, 10, {"link": "logistic"}),
+        "dr_lasso sa_lasso thresholded_lasso": Study(
+            "linear", "sa_lasso linucb_auto", 300, 10, {"features": "gaussian", "n_features": 50, "support": 3}
+        ),
         "g_optimal net_elimination": Study("misspecified_linear", "g_optimal uniform"),
         "hashed_ucb linucb_disjoint stacked_ucb neural_linear neural_thompson neural_ucb": Study(
             "classification", "linucb_auto uniform", 200, 4

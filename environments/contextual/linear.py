@@ -11,6 +11,9 @@ All arms have the same parameter, or each has its own (``disjoint``). Features a
 drawn once per replication (``fixed``). Fixed features give a K-armed linear bandit, whose means lie in a space of
 dimension d. With ``shared``, all arms have the same context vector, and each has its own parameter.
 
+With ``support``, theta is sparse, as in the literature on Lasso bandits. With the ``correlation`` c, Gaussian features
+are ``x[a] = sqrt(c) g + sqrt(1 - c) g[a]``, where the standard normal vector g is common to all arms.
+
 Regret is measured against the best arm of the round. No lower bound is given: for features that change, no
 instance-dependent bound is known.
 
@@ -22,6 +25,7 @@ References:
 
 from __future__ import annotations
 
+import inspect
 import math
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Literal
@@ -61,6 +65,9 @@ class Linear(Arms):
         parameter_norm: Euclidean norm S of a parameter that is drawn.
         sd: Standard deviation of the noise, one number or one per arm. Ignored with the logistic link.
         link: "identity", or "logistic" for rewards 0 and 1 whose log odds are linear.
+        support: Sparsity s: theta is drawn on s random coordinates, and is 0 elsewhere. Each replication has its own
+            coordinates, and so has each arm with its own parameter. None uses all d coordinates.
+        correlation: Correlation of each Gaussian feature between any two arms. Different features stay independent.
     """
 
     _leads_setting = True
@@ -71,7 +78,9 @@ class Linear(Arms):
         {"features": "gaussian", "n_arms": 3, "n_features": 2, "disjoint": True, "sd": 0.5},
         {"n_arms": 4, "n_features": 3, "link": "logistic", "parameter_norm": 3.0},
         {"n_arms": 3, "n_features": 2, "shared": True, "parameter": [[1.0, 0.0], [0.0, 1.0], [-0.6, -0.8]]},
+        {"features": "gaussian", "n_arms": 3, "n_features": 6, "support": 2, "correlation": 0.3},
     )
+    later_parameters: ClassVar[tuple[str, ...]] = ("support", "correlation")
     parameter_aliases = (("sigma", "sd"),)
     _parameter_axes = Axes(features="arm feature", parameter="feature | arm feature", sd="scalar | arm")
     resolve = resolve_labels
@@ -90,6 +99,8 @@ class Linear(Arms):
         parameter_norm: float = 1.0,
         sd: float | Sequence[float] = 1.0,
         link: Literal["identity", "logistic"] = "identity",
+        support: int | None = None,
+        correlation: float = 0.0,
     ) -> None:
         self._law: Law | None = None
         rows = None
@@ -107,10 +118,16 @@ class Linear(Arms):
             n_features = checks.implied("n_features", n_features, rows.shape[1], "features")
         n_arms = checks.at_least("n_arms", n_arms, 1)
         d = checks.at_least("n_features", n_features, 1)
+        self._arm_correlation = float(checks.within("correlation", correlation, "[0, 1]"))
+        if correlation and (self._law != "gaussian" or shared):
+            raise ValueError(
+                f"correlation={correlation:g} needs Gaussian features for each arm. Use features='gaussian' without "
+                "shared, or remove correlation."
+            )
 
         self._shared = shared
         self._shape = (d, 1 if shared else n_arms, streams.size)
-        self.theta, norm = _build_parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm)
+        self.theta, norm = _build_parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm, support)
         levels = validate_noise_levels(sd, n_arms) if link == "identity" else None
         super().__init__(streams, zeros((n_arms, streams.size)), levels)
         self.gaps = empty(self.means.shape)  # written in every round, as is the best arm
@@ -131,6 +148,13 @@ class Linear(Arms):
             self.problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0), context=self._describe_context(rows, None))
         else:
             self.problem = Problem(n_arms=n_arms, noise_sd=self.sd.copy(), context=self._describe_context(rows, norm))
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        """Keep a subclass's own parameter ``support`` or ``correlation`` in the keys of its cells."""
+        super().__init_subclass__(**options)
+        if "__init__" in vars(cls) and "later_parameters" not in vars(cls):
+            own_names = {*inspect.signature(cls.__init__).parameters} & {*Linear.later_parameters}
+            cls.later_parameters = tuple(name for name in cls.later_parameters if name not in own_names)
 
     def _describe_context(self, rows: FloatArray | None, parameter_norm: float | None) -> Context:
         """Describe the features for agents; ``rows`` are the features (K, d) if they were given."""
@@ -164,6 +188,8 @@ class Linear(Arms):
         stream.normals(t, d * n, flat)
         if self._law == "sphere":
             launch(to_sphere, self._x, 1.0, self._scratch)
+        elif self._arm_correlation:
+            launch(_mix_features, self._x, stream.substream("common features").normals(t, d), self._arm_correlation)
 
     def _set_means(self) -> None:
         launch(inner_products, self._x, self.theta, self.means)
@@ -220,6 +246,17 @@ def to_cube(x: FloatArray, half_width: float) -> None:
 
 
 @kernel
+def _mix_features(x: FloatArray, common: FloatArray, correlation: float) -> None:
+    """Correlate the arms' standard normal features x (d, K, B), by mixing in the common normals (d, B)."""
+    own_weight = math.sqrt(1.0 - correlation)
+    common_weight = math.sqrt(correlation)
+    for i in range(x.shape[0]):
+        for k in range(x.shape[1]):
+            for b in range(x.shape[2]):
+                x[i, k, b] = own_weight * x[i, k, b] + common_weight * common[i, b]
+
+
+@kernel
 def write_gaps(means: FloatArray, gaps: FloatArray, best_mean: FloatArray, best: IntArray) -> None:
     """Write each lane's best arm (ties go to the lowest), the best mean, and the gaps of all arms (K, B)."""
     argmax(means, best, best_mean)
@@ -248,15 +285,22 @@ def _build_parameter(
     d: int,
     disjoint: bool,
     norm: float,
+    support: int | None,
 ) -> tuple[FloatArray, float]:
     """Return each lane's theta, (d, 1, B), or (d, K, B) with one theta per arm, and the largest norm of a theta."""
     checks.at_least("parameter_norm", norm, 0)
     if parameter is None:
         n = n_arms if disjoint else 1
         theta = streams.instance.normals(0, d * n).reshape(d, n, streams.size)
+        if support is not None:
+            checks.whole("support", support, 1, d, "it counts the features that matter")
+            priority = streams.instance.substream("support").uniforms(0, d * n).reshape(theta.shape)
+            np.put_along_axis(theta, priority.argsort(axis=0, kind="stable")[support:], 0.0, axis=0)
         to_sphere(theta, norm, empty(streams.size))
         return theta, norm
 
+    if support is not None:
+        raise ValueError(f"support={support} draws theta at random, but parameter gives theta. Remove one of them.")
     per_arm = len(parameter) > 0 and isinstance(parameter[0], Sequence)
     if disjoint and not per_arm:
         raise ValueError(f"parameter must be {n_arms} lists of {d} numbers, one for each arm")

@@ -57,6 +57,7 @@ BREACHES = {
     rules.NO_STATES: list_named(Change(), "trap"),
     rules.NO_FEATURES: [partial(environment, "linear", n_arms=6, n_features=3, parameter_norm=3.0, link="logistic")],
     rules.LASTING_ARMS: list_named(Change(), "new features"),
+    rules.NEW_FEATURES: [partial(environment, "linear", features="gaussian", n_arms=10, n_features=5, fixed=True)],
     rules.FREE_PLAYS: list_named(Change(), "costs"),
     rules.NO_COLLISIONS: list_named(Change(), "collisions"),
     rules.EQUAL_PLAYS: list_named(Change(), "federated ring"),

@@ -21,6 +21,7 @@ FAST = ("imed",)
 EXEMPT = {
     **dict.fromkeys(("ask_neighbours", "gp_cdpp"), "plays each item of a pool once"),
     "mnl_ucb": "needs an assortment, whose arms take sales from each other",
+    "sa_lasso": "is greedy, and so can stick to an arm if features are fixed, as its note says",
 }
 
 pytestmark = pytest.mark.filterwarnings("ignore")

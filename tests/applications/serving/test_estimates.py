@@ -31,6 +31,7 @@ ESTIMATING_AGENTS = [
     for entry in entries("agent")
     if entry.built_in and supports(entry.target, SupportsRewardEstimates) and not hasattr(entry.target, "gpus")
     if not entry.abilities.plays_population and entry.name not in EXCLUDED_AGENTS
+    if not entry.abilities.learns_own_choices  # the test chooses the arms
 ]
 
 

@@ -151,6 +151,7 @@ def _keeps_all_observations(agent: Spec, facts: InstanceFacts) -> bool:
 
 
 _KERNELS = "kernel_ucb kernel_ts"
+_LASSO = "dr_lasso sa_lasso thresholded_lasso"
 _LINUCB = "linucb linucb_disjoint"
 _POOLING = "centralised centralised_ucb consensus_thompson consensus_ucb dducb dis_linucb full_sharing gossip_ucb"
 _FOR_UNIT_INTERVAL = (
@@ -185,10 +186,13 @@ TABLE = (
     Row(rules.NO_OFFSET, "lin_ts d_lin_ts", _SMALL_RIDGE, _has_wide_prior),
     Row(rules.NO_OFFSET, "oful d_linucb", "linucb_auto", _has_wide_prior),
     Row(rules.NO_OFFSET, "change_point_linucb", None, _has_wide_prior),
-    Row(rules.NO_OFFSET, _KERNELS),
+    Row(rules.NO_OFFSET, f"{_KERNELS} dr_lasso thresholded_lasso"),
     Row(rules.NO_OFFSET, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
     Row(rules.NO_OFFSET, "epsilon_greedy_linear squarecb", "linucb_auto", _sets("oracle")),
-    # the scale of the rewards
+    # the scale of the features and rewards
+    Row(rules.NEW_FEATURES, _LASSO, "linucb_auto"),
+    Row(rules.UNIT_VARIANCE, _LASSO, None, _sets("penalty")),
+    Row(rules.PENALTY_SCALE, _LASSO, None, _sets("penalty")),
     Row(rules.DECLARED_SCALE, "ucb1 ucb1_numpy ucb_alpha delayed_ucb", "rb_sda", _sets("scale")),
     Row(rules.DECLARED_SCALE, _LINUCB, "linucb_auto", _sets("alpha"), _has_moderate_rewards),
     Row(rules.DECLARED_SCALE, "softmax", "rb_sda", _sets("temperature")),
@@ -233,6 +237,7 @@ TABLE = (
     Row(rules.UNIQUE_OBSERVERS, "exp3_g"),
     Row(rules.UNSORTED_ARMS, "cucb dueling_elimination epsilon_greedy_linear", RANDOM_ORDER),
     Row(rules.UNSORTED_ARMS, "escb"),
+    Row(rules.UNSORTED_ARMS, _LASSO, None, _has_random_ties),
     Row(rules.UNSORTED_ARMS, "gp_kg", _RANDOM_TIES, _has_random_ties),
     Row(rules.EVEN_STICKY_SETS, "gossip", {"sticky": "random"}, _has_random_sticky_sets),
     # the memory of an agent
