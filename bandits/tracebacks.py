@@ -13,7 +13,7 @@ from types import TracebackType
 
 from .errors import BanditsError, PlayError, UsageError, get_package, is_library, list_user_frames
 
-_HIDDEN_PACKAGES = ("bandits", "contextlib", "functools")  # the last two add frames around the engine's functions
+_HIDDEN_PACKAGES = ("bandits", "contextlib", "functools", "importlib")  # the engine, and packages that it calls through
 _HINT = "Frames inside bandits are hidden; the environment variable BANDITS_TRACEBACK=1 shows them."
 
 

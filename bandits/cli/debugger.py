@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import traceback
+from bdb import BdbQuit
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import TracebackType
@@ -30,6 +31,8 @@ def _debug(error: BaseException) -> None:
     while (cause := causes[0].__cause__) is not None and cause not in causes:
         causes.insert(0, cause)
 
+    if isinstance(causes[0], BdbQuit):  # the user has left the debugger of a breakpoint
+        return
     for cause in causes:
         if (frames := _trim_traceback(cause.__traceback__)) is not None:
             remark(in_one_line(cause))

@@ -239,7 +239,7 @@ def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
 
 def _refuse_breakpoint(*arguments: object, **options: object) -> None:
     """End the work at ``breakpoint()``, because nobody can answer a debugger's prompt in a worker."""
-    raise BdbQuit("a worker has no terminal")
+    raise BdbQuit
 
 
 def _has_user_code(work: Work, code: UserCode) -> bool:

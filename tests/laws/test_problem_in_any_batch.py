@@ -13,6 +13,7 @@ from bandits.errors import UnsupportedProblem
 from bandits.feedback_graph import FeedbackGraph
 from bandits.simulation.cell import Cell
 
+FOR_THE_ENGINE = {"extra_names", "preparation", "layers"}  # fields without values of a replication
 SEEN = {}  # the problem of each object, by the object's seed
 
 
@@ -71,7 +72,7 @@ def describe(value):
         return value.adjacency().tolist()
     if dataclasses.is_dataclass(value):
         fields = {}
-        for name in {field.name for field in dataclasses.fields(value)} - {"extra_names", "preparation"}:
+        for name in {field.name for field in dataclasses.fields(value)} - FOR_THE_ENGINE:
             with suppress(UnsupportedProblem):  # some graphs have no noise matrix
                 fields[name] = describe(getattr(value, name))
         return fields
@@ -100,7 +101,6 @@ def see_problems(spec, first, size, shuffle_arms=False):
     player = cell.build_agent(played, streams)
     context = played.observe(1)
     if problem.arriving_learner is not None:  # the object of a learner is built at its first arrival
-        SEEN.clear()
         player.act(1, context)
     return {seed: [describe(seen), describe(seen.feedback_graph)] for seed, seen in SEEN.items()}
 
