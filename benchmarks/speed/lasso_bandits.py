@@ -3,8 +3,8 @@
     python benchmarks/speed/lasso_bandits.py         # d = 100, beside a loop in NumPy with a solver in Numba
     python benchmarks/speed/lasso_bandits.py 1000    # another d, without the loop
 
-Times are CPU microseconds per round of one replication. Only the engine's time includes drawing the features. The
-script fails if the loop is faster than the engine.
+Times are CPU microseconds per round of one replication; for d = 100, the least of three alternating runs. Only the
+engine's time includes drawing the features. The script fails if the loop is faster than the engine.
 """
 
 from __future__ import annotations
@@ -96,15 +96,19 @@ def main(d: int = D) -> None:
     slower = []
     for name in ("sa_lasso", "dr_lasso", "thresholded_lasso"):
         simulate(instance.with_parameters(n_features=10), name, horizon=HORIZON, replications=REPLICATIONS)  # compiles
-        start = time.process_time()
-        log = simulate(instance, agent(name), horizon=HORIZON, replications=REPLICATIONS)
-        ours = 1e6 * (time.process_time() - start) / (HORIZON * REPLICATIONS)
+        ours = theirs = np.inf
+        for _ in range(3 if d == D else 1):
+            start = time.process_time()
+            log = simulate(instance, agent(name), horizon=HORIZON, replications=REPLICATIONS)
+            ours = min(ours, 1e6 * (time.process_time() - start) / (HORIZON * REPLICATIONS))
+            if d == D:
+                theirs = min(theirs, 1e6 * np.mean([time_loop(name, rng) for _ in range(LOOP_REPLICATIONS)]) / HORIZON)
+
         print(f"{name}: {ours:.0f} µs, regret {log.to_pandas(at=HORIZON)['regret'].mean():.1f}", flush=True)
         if d == D:
-            theirs = 1e6 * np.median([time_loop(name, rng) for _ in range(LOOP_REPLICATIONS)]) / HORIZON
             print(f"  loop: {theirs:.0f} µs")
-            if ours > theirs:
-                slower.append(name)
+        if ours > theirs:
+            slower.append(name)
 
     print(f"peak memory: {resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024:.0f} MiB")  # Linux counts KiB
     if slower:
