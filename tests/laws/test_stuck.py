@@ -11,7 +11,7 @@ from laws.skewed import TABLES, measure_stuck_share
 MOST_STUCK = 0.02
 MOST_STUCK_ON_BASKETS = 0.04  # the best page sells to 2 % of the visitors
 MOST_STUCK_IF_SLOW = 0.1  # in few replications; hashed_ucb breaks the law: see the limits in docs/contextual.md
-SLOW_AGENTS = ("hashed_ucb", "stacked_ucb")
+SLOW_AGENTS = {"hashed_ucb": 100, "stacked_ucb": 20}  # their replications; one of stacked_ucb takes about 3 s
 SETTINGS = {"horizon_index": ("alone", "graph"), "sharing_ucb": ("team",)}  # all others get a context
 CASES = [
     (name, setting, table)
@@ -25,7 +25,7 @@ CASES = [
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "setting", "table"), CASES)
 def test_few_replications_are_stuck(name, setting, table):
-    share = measure_stuck_share(name, setting, table, 100 if name in SLOW_AGENTS else 1000)
+    share = measure_stuck_share(name, setting, table, SLOW_AGENTS.get(name, 1000))
 
     most = MOST_STUCK_ON_BASKETS if table == "baskets" else MOST_STUCK
     assert share <= (MOST_STUCK_IF_SLOW if name in SLOW_AGENTS else most)
