@@ -354,3 +354,9 @@ def test_tasks_are_kept_within_a_limit_and_warn_again(read, monkeypatch):
     monkeypatch.setattr("bandits.neural.methods.peft.fine_tuning.tasks._MAX_KEPT_BYTES", 1)
     read({"c.csv": label(range(9))})
     assert load_task(second.source) is not second
+
+
+def test_empty_input_of_an_instruction_adds_nothing_to_the_prompt(read):
+    task = read({"rows.csv": instruct(9) + instruct(1, input="more")}, TEMPLATE)
+
+    assert {"[user]Q0$[assistant]so 0", "[user]Q0\n\nmore$[assistant]so 0"} < set(decode(task, task.x))

@@ -274,7 +274,7 @@ def test_job_shows_the_progress_of_the_generation(declare, monkeypatch):
 
     job.run(1, 1)
 
-    assert lines == [f"replication 1: {n} of 11 answers generated" for n in (4, 8, 11)]
+    assert lines == [f"replication 1: {n} of 11 answers generated" for n in (0, 4, 8)]
     assert job.progress_note(0) is None
 
 

@@ -65,15 +65,15 @@ def generate_answers(
                 advice = "generation is slow, because this method has no generate() that agrees with its forward pass"
                 warnings.warn(advice, AdviceWarning, stacklevel=1)
 
-        due_at = time.monotonic() + _PROGRESS_S
+        due_at = time.monotonic()
         for group in groups:
             for first in range(0, len(group), training.pass_rows):
-                some = group[first : first + training.pass_rows]
-                written = decode([prompts[row] for row in some], max_new_tokens)
-                answers.update(zip(some, map(decoder.read_answer, written.tolist()), strict=True))
                 if time.monotonic() >= due_at:
                     report(f"{len(answers):,} of {len(rows):,} answers generated")
                     due_at = time.monotonic() + _PROGRESS_S
+                some = group[first : first + training.pass_rows]
+                written = decode([prompts[row] for row in some], max_new_tokens)
+                answers.update(zip(some, map(decoder.read_answer, written.tolist()), strict=True))
     return answers
 
 
