@@ -22,7 +22,7 @@ from bandits.protocol import IntArray
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.specs import Spec
 
-REPLICATIONS = 10
+REPLICATIONS = 200
 K = 10  # arms, and also learners
 MEANS = np.linspace(0.1, 0.9, K)
 RUN_OPTIONS = ("shuffle_arms", "extras")  # these go to the experiment, and all others to the environment
@@ -76,7 +76,7 @@ SETTINGS = {
     "side_observations": Setting(
         environment("bernoulli_side_observations", n_arms=K, graph="cycle"),
         ["horizon_index", "ucb_n", "exp3_g", "ucb_lp"],
-        5_000,
+        1_000,
         {
             **name_options(prior="uniform", self_loops=False, edge_probability=0.7),
             "a graph for each replication": {"graph": "random", "density": 0.2, "draw": "each"},
@@ -90,11 +90,11 @@ SETTINGS = {
     "multi_agent": Setting(
         environment("multi_agent", of=COINS, n_learners=K),
         ["ucb1", "imed", "sharing_ucb", "broadcast_ucb", "consensus_ucb"],
-        2_000,
+        300,
         {
             **name_options(n_bandits=2, network="ring", active_links=0.5, peers=3, message_delay=3, loss=0.1),
-            **name_options(budget=500, away=[[0, 100, 900]], splits=[[100, 900, 4]], malicious=[0], own_share=0.5),
-            **name_options(arrival="random", activity=0.5, joins=list(range(1, 50 * K, 50)), max_exchanges=3),
+            **name_options(budget=75, away=[[0, 15, 135]], splits=[[15, 135, 4]], malicious=[0], own_share=0.5),
+            **name_options(arrival="random", activity=0.5, joins=list(range(1, 8 * K, 8)), max_exchanges=3),
             "a server": {"network": "server"},
             "a graph for each replication": {"network": "erdos_renyi", "edge_probability": 0.5, "draw": "each"},
             "own arms": OWN_ARMS,
@@ -105,7 +105,7 @@ SETTINGS = {
     "contextual": Setting(
         LINEAR,
         ["linucb_auto", "linucb", "lin_ts"],
-        2_000,
+        500,
         {
             **name_options(features="cube", fixed=True, shared=True, disjoint=True, link="logistic"),
             "layer `graph_feedback`": environment("graph_feedback", of=LINEAR, graph="cycle"),
