@@ -147,7 +147,8 @@ def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) 
 
 def is_rounded_zero(weights: FloatArray) -> BoolArray:
     """Mark the weights that are negative only by rounding in float32, such as 1 minus the rest of a row."""
-    return (weights < 0) & (weights > -1e-6 * min(weights.max(initial=0.0), 1.0))
+    tolerance = 1e-6 * min(float(weights.max(initial=0.0)), 1.0)
+    return (weights < 0) & (weights > -tolerance)
 
 
 def to_weight(value: Any) -> float:

@@ -122,7 +122,7 @@ def _narrow_to_lane(problem: Problem, lane: int) -> Problem:
     """Return a problem with one lane's fixed features, absent arms and ``info``."""
     changes: dict[str, Any] = {}
     context = problem.context
-    if context is not None and np.ndim(context.features) == 3 and np.shape(context.features)[-1] > 1:
+    if context is not None and context.features is not None and np.shape(context.features)[2:] not in ((), (1,)):
         changes["context"] = dataclasses.replace(context, features=_copy_lane(context.features, lane))
     if problem.absent is not None:
         changes["absent"] = partial(_select_lane, problem.absent, lane)
