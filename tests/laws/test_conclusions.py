@@ -233,7 +233,9 @@ def judge(seed):
         return dict(judge_outputs(draw, patch))
 
 
-@pytest.mark.parametrize("seed", [*range(3, 11), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(11, 80))])
+@pytest.mark.parametrize(
+    "seed", [*range(3, 11), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(11, 80))]
+)
 def test_every_output_names_the_planted_winner(seed):
     assert [output for output, is_right in judge(seed).items() if not is_right] == []
 

@@ -12,7 +12,6 @@ from ... import interfaces
 from ...errors import BadParameter
 from ...fast_paths import is_built_in
 from ...protocol import method
-from ..plain.roles import METHOD_SYNONYMS
 from .used_names import is_package_code, list_functions, list_names
 
 # The methods that the engine calls. `index` is left out: only figures call it directly, which changes no result.
@@ -21,9 +20,12 @@ _INTERNAL = {"is_capturable", "lanes_for", "learns_all", "learn_all"}
 _ENTRY_POINTS = {"__init__", "act", "update", *_OPTIONAL, *_INTERNAL} - {"index"}
 
 # The names of hooks in plain classes and in other libraries
+_CHOICE_NAMES = ("select_arm", "select_action", "choose_arm", "choose_action", "get_action", "select", "choose")
+_PLAIN_HOOKS = ("select_arm", "update")
 _SYNONYMS = {
-    **METHOD_SYNONYMS,
-    "act": ("select_arm", *METHOD_SYNONYMS["select_arm"]),
+    "act": _CHOICE_NAMES,
+    "select_arm": _CHOICE_NAMES,
+    "update": ("learn",),
     "index": ("compute_index",),
     "step": ("pull", "train_step", "training_step"),
     "make_optimiser": ("build_optimizer", "configure_optimizers", "create_optimizer", "get_optimizer"),
@@ -39,7 +41,7 @@ def list_unused_hooks(cls: object) -> list[str]:
     owners = {name: base for base in reversed(cls.__mro__) for name in vars(base)}
     inherited = {name for base in filter(is_package_code, cls.__mro__) for name in vars(base)}
     methods = [name for name, base in owners.items() if name[0] != "_" and any(list_functions(vars(base)[name]))]
-    hooks = [name for name in methods if name in (inherited or METHOD_SYNONYMS) and callable(getattr(cls, name))]
+    hooks = [name for name in methods if name in (inherited or _PLAIN_HOOKS) and callable(getattr(cls, name))]
 
     lines = []
     for name in sorted({*methods} - inherited - _ENTRY_POINTS):
