@@ -9,6 +9,7 @@ from typing import Any
 from ..analysis.report import document, page
 from ..analysis.results.identification import answer_tables, answers, select_best_arm_cells
 from ..io.store.run_record import RunRecord
+from ..registry import find
 from ..text.html import Html
 from ..text.numbers import number
 
@@ -16,6 +17,15 @@ from ..text.numbers import number
 def apart(log: Any, summary: Any) -> Any:
     cells = [facts.cell for facts in select_best_arm_cells(log)]
     return (answer_tables(answers(log)) if cells else []), summary[~summary["cell"].isin(cells)]
+
+
+def find_declaration(cell: Any) -> Any:
+    def find_value(attribute: str) -> Any:
+        entries = filter(None, (find("environment", name) for name in cell.list_nested_names("environment")))
+        values = [getattr(entry.user_class, attribute, None) for entry in entries if entry.built_in]
+        return next(filter(None, [*values, vars(cell.facts).get(attribute.removeprefix("_"))]), None)
+
+    return find_value
 
 
 def as_text(table: Any) -> str:

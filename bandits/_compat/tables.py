@@ -279,6 +279,7 @@ ATTRIBUTES = {  # by today's module: today's name, or the address of an adapter 
     "neural.pipelines.flux": {"Flux.transformer": ".neural:transformer"},
     "neural.pipelines.stable_diffusion_3": {"StableDiffusion3.transformer": ".neural:transformer"},
     "analysis.plots.panels": {"Grid.said": "caption"},
+    "analysis.results.cells": {"CellInfo.find_declaration": ".results:find_declaration"},
     "analysis.results.families": {"Families.places": "points"},
     "analysis.results.reader": {"Reader.blocks": "arrays"},
     "runs.continuity": {"CellSplit.described": "has_valid_table", "CellSplit.others": "blocked"},

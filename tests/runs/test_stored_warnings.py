@@ -113,7 +113,7 @@ def test_warning_follows_its_trial(bandits, plugin):
     pytest.importorskip("torch")
     study = ("run", plugin(TRIALS), "--pdb", "--quiet", "--out", "run")
     assert count_doubts(bandits(*study).out) == (1, 1)
-    assert "Warning: mine(c=2) and mine(c=3): doubt of round" in bandits(*study).out
+    assert "Warning: mine(c=2) and mine(c=3), for example: doubt of round 2" in bandits(*study).out
     assert count_in_outputs(bandits, "run") == {(1, 1)}
 
 

@@ -95,6 +95,8 @@ def build_page(
         remarks.append(f"Figures show the best {MOST_AGENTS} agents.")
 
     ranking_notes = [*choose_criterion(opened.cells).explain_unknown_goal(), *explain_default_ranking(opened, column)]
+    if column != opened.column():
+        ranking_notes.append(f"The curves show {opened.column()}, which does not decide: plot with --column {column}.")
     headline = _write_headline(opened, summary if stops_early.all() else summary[~stops_early], column, pairs)
     figure_parts = render_figures(figures, lacking)
     environments = [environment["name"] for environment in data["environments"]]

@@ -29,6 +29,8 @@ def list_warnings(cells: Sequence[CellInfo | TrialFacts], folders: Sequence[RunF
     for group in group_by(warned, lambda pair: mask_numbers(pair[0])).values():
         names = _name_subjects([subject for _, subject in group], subjects)
         text = group[0][0]
+        if any(other != text for other, _ in group):
+            names += ", for example"
         lines.append(f"Warning: {names}: {text}{'' if text.endswith(('.', '?')) else '.'}")
     return lines
 
