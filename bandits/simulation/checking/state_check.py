@@ -14,6 +14,7 @@ from typing import Protocol
 
 import numpy as np
 
+from ...fast_paths import is_built_in
 from ...interfaces import supports
 from ...registry import Entry
 from ..state import walk_state
@@ -28,11 +29,16 @@ class SupportsStateCheck(Protocol):
 
 
 def list_checked_agents(agent: object, entries: Iterable[Entry]) -> list[object]:
-    """Return the agent, or the user's agents inside it that have a state check, such as the learner of `gossip`."""
-    classes = [entry.target for entry in entries if not entry.built_in and supports(entry.target, SupportsStateCheck)]
+    """Return the agent, or the agents inside it that have a user's index, such as the learner of `gossip`."""
+    classes = [entry.target for entry in entries if not entry.built_in and _has_own_index(entry.target)]
     if not classes or type(agent) in classes:
         return [agent]
     return list({id(leaf.holder): leaf.holder for leaf in walk_state(agent) if type(leaf.holder) in classes}.values())
+
+
+def _has_own_index(cls: type) -> bool:
+    index = getattr(cls, "formula", getattr(cls, "index", None))
+    return supports(cls, SupportsStateCheck) and index is not None and not is_built_in(index)
 
 
 def add_state_check(
