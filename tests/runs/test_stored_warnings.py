@@ -1,6 +1,7 @@
 """A warning that casts doubt on a result is stored with its cell or trial, and appears wherever the result does."""
 
 import warnings
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -185,6 +186,12 @@ def test_index_that_is_always_nan_gets_a_warning(setting):
         if setting == "gossip":
             player = agent("gossip", learner=player)
         assert ("index is NaN" in print_quietly(instances.get(setting, COINS), player)) == (sign < 0)
+
+
+def test_part_without_the_first_replication_stores_the_nan(tmp_path):
+    player = agent(index_policy(root_index), sign=-1.0)
+    study = Experiment(name="study", environments=[COINS], agents=[player], horizon=999, replications=4)
+    assert "index is NaN" in str(run(study, tmp_path / "run", settings=replace(HERE, part=(2, 2))))
 
 
 class Plain:

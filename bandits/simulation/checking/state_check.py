@@ -14,6 +14,7 @@ from typing import Protocol
 
 import numpy as np
 
+from ...doubts import note_doubts
 from ...fast_paths import is_built_in
 from ...interfaces import supports
 from ...registry import Entry
@@ -42,19 +43,23 @@ def _has_own_index(cls: type) -> bool:
 
 
 def add_state_check(
-    at_checkpoint: Callable[[int], object], holders: Iterable[object], since: int = 1
+    at_checkpoint: Callable[[int], object], holders: Iterable[object], only_at: int | None = None
 ) -> Callable[[int], None]:
-    """Wrap a checkpoint callback so that it first checks these objects, from a round on. Each warns at most once."""
+    """Wrap a checkpoint callback so that it first checks these objects. Each warns at most once.
+
+    A later batch is checked ``only_at`` its last round. Its warning is stored, but not repeated as a Python warning.
+    """
+    warn: Callable[[str], None] = warnings.warn if only_at is None else note_doubts
     user_objects = [holder for holder in holders if not type(holder).__module__.startswith("bandits.")]
     to_check = [holder for holder in user_objects if supports(holder, SupportsStateCheck)]
 
     def check_and_call(t: int) -> None:
-        for holder in to_check.copy() if t >= since else ():
+        for holder in to_check.copy() if only_at in (None, t) else ():
             with np.errstate(all="ignore"):  # formulas divide by the pulls of unplayed arms
                 message = holder._describe_inconsistency(t)
             if message:
                 to_check.remove(holder)
-                warnings.warn(f"{type(holder).__name__}, by round {t}: {message}", stacklevel=1)
+                warn(f"{type(holder).__name__}, by round {t}: {message}")
         at_checkpoint(t)
 
     return check_and_call
