@@ -1,7 +1,7 @@
 """A plain environment with ``compiled=True`` plays compiled inside `multi_agent`."""
 
 import pytest
-from compiled_plays import LATE, play
+from compiled_plays import play
 
 from bandits import environment
 from bandits.simulation.plain.environment import PlainEnvironment
@@ -28,12 +28,17 @@ def test_team_calls_the_compiled_step(options, monkeypatch):
     def declare(register):
         return environment("multi_agent", of=register(Fatigue), n_learners=3, **options), "ucb1"
 
-    rounds = []
+    def record_step(self, t, action):
+        python_steps.add((t, action.size))
+        return step(self, t, action)
+
+    python_steps = set()
     step = PlainEnvironment.step
-    monkeypatch.setattr(PlainEnvironment, "step", lambda self, t, action: rounds.append(t) or step(self, t, action))
+    monkeypatch.setattr(PlainEnvironment, "step", record_step)
 
-    compiled = play(declare, True)
+    compiled = play(declare, True, horizon=300, replications=7)
 
-    assert max(rounds) < LATE
-    assert compiled.equals(play(declare, False))
-    assert max(rounds) > LATE
+    # The probe and the checks play in Python as far as their time allows, but never the whole batch to its end.
+    assert (300, 7) not in python_steps
+    assert compiled.equals(play(declare, False, horizon=300, replications=7))
+    assert (300, 7) in python_steps
