@@ -53,7 +53,7 @@ ROLES = {
         "the feedback graph, bool (K, K), whose row is the arm played; in a method, the graph of the play's round",
         r"adjacencymatrix",
     ),
-    "problem": Role("agent", "the `Problem` of the object's replication, as for its `box` or `n_places`"),
+    "problem": Role("agent", "the `Problem` of the object's replication, for example for its `box` or `n_places`"),
     "t": Role("act update step log", "the round, counted from 1", r"round|time|(time)?step"),
     "arm": Role("update step", "the arm played, an int", _ARM),
     "arms": Role(

@@ -1,12 +1,10 @@
-"""Metrics of generated answers: ``number_match``, and the user's. Nothing here needs torch."""
+"""The built-in metric of generated answers, ``number_match``. Nothing here needs torch."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Sequence
 from decimal import Decimal
-
-from bandits.errors import BadParameter
 
 from ...diffusion.denoisers import SampleMetric
 
@@ -35,12 +33,3 @@ def match_numbers(answers: Sequence[str], references: Sequence[str]) -> float:
 
 
 NUMBER_MATCH = SampleMetric(name="number_match", function=match_numbers, better="larger")
-
-
-def score_answers(metric: SampleMetric, answers: Sequence[str], references: Sequence[str]) -> float:
-    """Return the value of a metric, which gets its own copies of the two lists."""
-    value = metric.function(list(answers), list(references))
-    try:
-        return float(value)
-    except (TypeError, RuntimeError, ValueError):
-        raise BadParameter(f"the metric {metric.name} must return one number, got {value!r:.60}") from None

@@ -25,7 +25,6 @@ from bandits.neural.pipelines.folder import silence_libraries
 
 from ...diffusion.denoisers import SampleMetric
 from ...language.encoders import PADDING
-from .answer_metrics import score_answers
 from .loop import FineTuning, evaluating
 from .task import Task
 
@@ -85,7 +84,7 @@ def compute_answer_metrics(
         return {metric.name: math.nan for metric in metrics}
     texts = [answers[row].text for row in rows]
     references = [task.questions[row].reference for row in rows]
-    return {metric.name: score_answers(metric, texts, references) for metric in metrics}
+    return {metric.name: metric.compute_value(texts.copy(), references.copy()) for metric in metrics}
 
 
 class _Decoder(NamedTuple):
