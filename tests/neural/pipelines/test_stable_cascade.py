@@ -288,6 +288,7 @@ def test_shared_text_encoder_leaves_the_device(folder, gpu):
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:some samples lie far outside")  # the network is random
 @pytest.mark.parametrize("spacing", ["trailing", "karras"])
 def test_prior_is_sampled_by_a_scheduler_and_decoded(folder, spacing):
     task = {"model": str(folder), "prompt": "a", "size": 128, "samples": 3, "fine": 9}
