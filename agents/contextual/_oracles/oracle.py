@@ -25,6 +25,7 @@ from bandits.errors import BadParameter, in_one_line
 from bandits.numerics.arrays import zeros
 from bandits.numerics.seeding import reproducibly, reseed, seed_estimator
 from bandits.numerics.streams import Streams
+from bandits.numerics.sums import sum_in_order
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from ..._estimates import average
@@ -53,7 +54,7 @@ class Model:
         self._seed = seed
         self._values = np.unique(reward)
         self.count = len(reward)
-        self.total = sum(reward.tolist())
+        self.total = sum_in_order(reward.tolist())
         self.usable = False
         if len(self._values) < 2:
             return

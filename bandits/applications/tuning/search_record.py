@@ -24,6 +24,7 @@ from ...io.store.run_record import RunRecord
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cell_table import describe
 from ...neural.trials.cells import TrainingCell, TrialCell
+from ...numerics.sums import sum_in_order
 from ...runs.code_record import PresentCode
 from ...runs.continuity import check_search_resumable
 from ...runs.declarations import reopen_record
@@ -67,7 +68,7 @@ class _Curve:
     def mean(self, step: float = math.inf) -> float:
         """Average each replication's first value at or after a step, using the last value if there is none so late."""
         values = [curve[min((at for at in curve if at >= step), default=max(curve))] for curve in self.replications]
-        return sum(values) / len(values)
+        return sum_in_order(values) / len(values)
 
     def mean_at_rung(self, step: int | None) -> float | None:
         """Return the mean at a rung (None: at the end), or None if the trial was stopped earlier without diverging."""

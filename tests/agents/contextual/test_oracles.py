@@ -13,6 +13,7 @@ from sklearn.pipeline import Pipeline, make_pipeline
 from sklearn.preprocessing import FunctionTransformer, StandardScaler
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent
+from bandits.agents.contextual._oracles.oracle import Model
 from bandits.errors import BadParameter
 from bandits.simulation.study_file import read_spec
 
@@ -246,3 +247,7 @@ def test_estimates_without_an_oracle_are_those_of_ridge_regression():
     player = train_on_log(agent("epsilon_greedy_linear", ridge=3.0), [0, 1, 1], [2.0, 3.0, 8.0])
 
     assert player.estimate_rewards(np.ones((2, 1)))[:, 0] == pytest.approx([2 * 2 / (2 + 3), 2 * 11 / (4 + 3), 0])
+
+
+def test_total_reward_of_a_model_has_the_same_bits_in_every_python():
+    assert Model("Ridge()", 0, np.ones((10, 2)), np.full(10, 0.1)).total == 0.9999999999999999  # sum() of 3.12 gives 1

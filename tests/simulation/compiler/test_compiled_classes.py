@@ -506,8 +506,19 @@ class WideningContainers(Rotation):
         if t > LATE:  # so that the check run shows only ints
             totals = self.totals
             totals[arm] += shares[0]
-        self.arm = int(sum(self.totals) + 3 * shares[0] + arm) % self.n_arms
+        self.arm = int(max(self.totals) + 3 * shares[0] + arm) % self.n_arms
 
 
 def test_containers_of_ints_that_get_floats_stay_compiled():
     assert compare_with_python(lambda register: (COINS, register(WideningContainers))) == []
+
+
+class SumOfFloats(Rotation):
+    def update(self, arm, reward):
+        self.arm = int(sum([1e16, float(reward), -1e16]))  # only a compensated sum keeps the reward
+
+
+def test_sum_of_floats_plays_in_python_where_python_compensates_its_rounding():
+    notes = compare_with_python(lambda register: (COINS, register(SumOfFloats)))
+
+    assert ["use np.sum" in note for note in notes] == [True] * (sys.version_info >= (3, 12))
