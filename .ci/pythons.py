@@ -1,8 +1,7 @@
-"""Run some tests on every Python of this machine; on the lowest one with the lowest versions that we allow.
+"""Run the README's two commands on every Python of this machine, and try the lowest versions that we allow.
 
-Each gets an environment of its own in a temporary folder. There are packages so old for the lowest Python only: the
-others get the versions of constraints.txt. A Python that the classifiers do not name yet may lack wheels of those, and
-gets the latest, as its users do.
+Each Python gets a clone of the last commit in a temporary folder. The lowest versions have wheels only for the lowest
+Python. They get the short suite, and the tests that depend most on the versions of Numba and Matplotlib.
 """
 
 from __future__ import annotations
@@ -13,22 +12,15 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-TESTS = [
-    "agents/test_formula.py",
-    "scheduler/test_task_queue.py",
-    "scheduler/test_workers.py",
-    "runs/test_bit_identity.py",
-    "simulation/playing/test_compiled_loop.py::test_compiled_loop_is_bit_identical_to_the_python_loop"
-    "[passing checkpoints-ucb_v-bernoulli]",
-    "numerics/test_capture.py",
-    "compat/test_former_names.py::test_kernel_can_use_a_former_name",
-    "cli/test_command_line.py::test_doctor_passes_all_required_checks",
-    "analysis/plots/test_plot_files.py::test_same_log_gives_the_same_bytes",
+TESTS_OF_LOWEST_VERSIONS = [
+    "tests/platforms",
+    "tests/agents/test_formula.py",
+    "tests/numerics/test_capture.py",
+    "tests/analysis/plots/test_plot_files.py::test_same_log_gives_the_same_bytes",
 ]
 
 
@@ -36,22 +28,19 @@ def main() -> int:
     """Exit status: 1 if the package does not install, or tests fail, on any Python."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     lowest = int(project["requires-python"].removeprefix(">=3."))
-    failed = False
+    results = {}
     for minor in range(lowest, lowest + 9):
-        python = find(minor)
-        if python is None:
-            if minor == lowest:
-                print(f"== no Python 3.{minor} here: the lowest versions are not tried ==", flush=True)
-            continue
-        with tempfile.TemporaryDirectory() as folder:
-            floors = Path(folder) / "floors.txt"
-            floors.write_text("\n".join(map(floor, project["dependencies"])))
-            latest = Path(folder) / "latest.txt"
-            latest.touch()
-            named = f"Programming Language :: Python :: 3.{minor}" in project["classifiers"]
-            constraints = floors if minor == lowest else ROOT / "constraints.txt" if named else latest
-            failed |= not passes(python, Path(folder), constraints)
-    return int(failed)
+        name = f"Python 3.{minor}"
+        if python := find(minor):
+            print(f"== {name} ==", flush=True)
+            results[name] = run_in_clone([["make", "quickstart", "test", f"PYTHON={python}"]])
+        elif f"Programming Language :: Python :: 3.{minor}" in project["classifiers"]:
+            results[name] = "not found"
+
+    results["lowest versions"] = try_lowest_versions(find(lowest), project["dependencies"])
+    for name, result in results.items():
+        print(f"{name}: {result}")
+    return int("failed" in results.values())
 
 
 def find(minor: int) -> str | None:
@@ -69,22 +58,27 @@ def floor(requirement: str) -> str:
     return f"{match[1]}=={match[2]}"
 
 
-def passes(python: str, folder: Path, constraints: Path) -> bool:
-    """Install what is allowed and run the tests; a failed installation is a failure."""
-    print(f"== {python}, {constraints.name} ==", flush=True)
-    start, own = time.monotonic(), folder / "venv" / "bin" / "python"
-    subprocess.run([python, "-m", "venv", folder / "venv"], check=True)
-    install = [own, "-m", "pip", "install", "-qq", "--disable-pip-version-check", "-c", constraints]
-    if subprocess.run([*install, "-e", ROOT, "pytest", "pyyaml"]).returncode:
-        print("== not installed ==", flush=True)
-        return False
-    # old packages warn of what newer ones have dropped; compiled kernels of several versions stay apart
-    command = [own, "-m", "pytest", "-q", "-W", "ignore", "-p", "no:cacheprovider", "-k", "not ray"]
-    environment = os.environ | {"XDG_CACHE_HOME": str(folder / "cache")}
-    tests = [ROOT / "tests" / name for name in TESTS]
-    done = subprocess.run([*command, *tests], cwd=ROOT, env=environment)
-    print(f"== {time.monotonic() - start:.0f} s ==", flush=True)
-    return done.returncode == 0
+def try_lowest_versions(python: str | None, dependencies: list[str]) -> str:
+    """Install the lowest version of each dependency, run their tests, and return the result."""
+    if python is None:
+        return "not tried"
+    print("== lowest versions ==", flush=True)
+    pins = [floor(requirement) for requirement in dependencies if "sys_platform == 'darwin'" not in requirement]
+    install = [".venv/bin/pip", "install", "-qq", "--prefer-binary", "-e", ".[data]", "pytest", "pyyaml", *pins]
+    test = [".venv/bin/pytest", "-q", "-W", "ignore", *TESTS_OF_LOWEST_VERSIONS]  # old packages warn of newer ones
+    return run_in_clone([[python, "-m", "venv", ".venv"], install, test])
+
+
+def run_in_clone(commands: list[list[str]]) -> str:
+    """Run commands in a fresh clone with an empty cache, until one fails. Return "passed" or "failed"."""
+    with tempfile.TemporaryDirectory() as folder:
+        clone = Path(folder, "bandits")
+        subprocess.run(["git", "clone", "--quiet", ROOT, clone], check=True)
+        environment = os.environ | {"XDG_CACHE_HOME": str(Path(folder, "cache"))}
+        for command in commands:
+            if subprocess.run(command, cwd=clone, env=environment).returncode:
+                return "failed"
+    return "passed"
 
 
 if __name__ == "__main__":

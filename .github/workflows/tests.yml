@@ -20,6 +20,22 @@ jobs:
           cache: pip
           cache-dependency-path: constraints.txt
       - run: bash .ci/run
+  pythons:
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+          cache: pip
+          cache-dependency-path: constraints.txt
+      - run: make quickstart
+      - run: make test
   weekly:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     strategy:
@@ -42,8 +58,6 @@ jobs:
       matrix:
         os: [windows-latest, macos-latest, macos-15-intel]
         python: ["3.13"]
-        include:
-          - { os: ubuntu-latest, python: "3.12" }
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:

@@ -67,8 +67,9 @@ def test_every_pattern_of_a_test_list_matches_a_file(name):
     assert [pattern for pattern in patterns if not any(ROOT.glob(pattern))] == []
 
 
-def test_tests_for_other_pythons_exist():
-    for test in runpy.run_path(str(ROOT / ".ci/pythons.py"))["TESTS"]:
-        path, _, function = test.partition("[")[0].partition("::")
+def test_tests_of_the_lowest_versions_exist():
+    for test in runpy.run_path(str(ROOT / ".ci/pythons.py"))["TESTS_OF_LOWEST_VERSIONS"]:
+        path, _, function = test.partition("::")
 
-        assert f"def {function}" in (ROOT / "tests" / path).read_text(encoding="utf-8"), test
+        assert (ROOT / path).exists()
+        assert not function or f"def {function}" in (ROOT / path).read_text(encoding="utf-8"), test

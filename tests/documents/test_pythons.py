@@ -1,21 +1,65 @@
 """The check of other Python versions, and dependency markers."""
 
+import re
 import runpy
+import subprocess
+import sys
 import tomllib
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import yaml
 from packaging.requirements import Requirement
 
 ROOT = Path(__file__).parents[2]
 
 
-def test_failed_installation_fails_the_check(tmp_path, monkeypatch):
-    passes = runpy.run_path(str(ROOT / ".ci/pythons.py"))["passes"]
-    monkeypatch.setattr("subprocess.run", lambda words, **options: SimpleNamespace(returncode=int("pip" in words)))
+def test_failed_installation_fails_the_check(monkeypatch):
+    try_lowest_versions = runpy.run_path(str(ROOT / ".ci/pythons.py"))["try_lowest_versions"]
+    monkeypatch.setattr("subprocess.run", lambda words, **_: SimpleNamespace(returncode=int("numpy==2.0" in words)))
 
-    assert not passes("python3.15", tmp_path, ROOT / "constraints.txt")
+    assert try_lowest_versions("python3.11", ["numpy>=2.0,<3"]) == "failed"
+    assert try_lowest_versions("python3.11", ["numpy>=2.1,<3"]) == "passed"
+
+
+def make_test(folder, minor, pip_status=0):
+    """Run `make test` with a Python that claims a version, and prints its commands instead of running them."""
+    python = folder / "bin" / "python"
+    python.parent.mkdir()
+    python.write_text(f"""#!/bin/sh
+        [ "$1" = -c ] && exec "{sys.executable}" -c "import sys; sys.version_info = 3, {minor}; $2"
+        echo "$@"
+        [ "$2" != pip ] || exit {pip_status}
+    """)
+    python.chmod(0o755)
+    (folder / "pyvenv.cfg").touch()
+    return subprocess.run(["make", "-s", "test", f"VENV={folder}"], cwd=ROOT, capture_output=True, text=True)
+
+
+@pytest.mark.parametrize(("minor", "is_pinned"), [(14, True), (15, False), (16, False)])
+def test_python_beyond_the_pins_gets_newer_wheels_and_the_short_suite(tmp_path, minor, is_pinned):
+    printed = make_test(tmp_path, minor).stdout
+
+    assert printed.count("pip install") == printed.count("--only-binary :all:") == 2
+    assert ("-c constraints.txt" in printed) == ("test_end_to_end" in printed) == is_pinned
+    assert ("newer packages" in printed) == ("Left out" in printed) != is_pinned
+
+
+def test_missing_wheel_stops_at_once_and_names_another_python(tmp_path):
+    process = make_test(tmp_path, 16, pip_status=1)
+
+    assert process.returncode
+    assert "pytest" not in process.stdout
+    assert "'make test PYTHON=python3.13'" in process.stderr
+
+
+def test_workflow_runs_both_commands_on_the_pythons_of_the_classifiers():
+    job = yaml.safe_load((ROOT / ".github/workflows/tests.yml").read_text())["jobs"]["pythons"]
+    named = re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text())
+
+    assert job["strategy"]["matrix"]["python"] == named
+    assert [step["run"] for step in job["steps"] if "run" in step] == ["make quickstart", "make test"]
 
 
 @pytest.mark.parametrize(("python", "needed"), [("3.11", True), ("3.14", True), ("3.15", False)])
