@@ -84,7 +84,7 @@ def show(
         metric_log: Log | MetricLog
         if isinstance(log, Log):
             metric_log = log
-            column = choose_ranking(log, column or _choose_budget_metric(log, at)).metric
+            column = choose_ranking(log, column or _choose_budget_metric(log)).metric
         else:
             metric_log = MetricLog(log, choose_metrics(log, column), at)
             column = metric_log.column(None)
@@ -95,7 +95,7 @@ def show(
             print_json(pivot.reset_index().to_dict("records"))
         else:
             print_pivot(pivot, name_quantities(log.cells, column) if isinstance(log, Log) else column, at)
-        _print_run_notes(log, print_note)
+        _print_run_notes(log, print_note, at)
         return
 
     if judge is not None:
@@ -109,7 +109,7 @@ def show(
             print_json(scores.to_dict("records"))
         else:
             print_image_scores(scores)
-        _print_run_notes(log, print_note)
+        _print_run_notes(log, print_note, at)
         return
 
     if best is None and by is not None:
@@ -142,7 +142,7 @@ def show(
         print_summary(log, summary, column, at, over="none")
         if not any(row["replications"] for row in rows):
             remark(f"note: {log.why_empty()}")
-    _print_run_notes(log, print_note)
+    _print_run_notes(log, print_note, at)
 
 
 def compare(
@@ -170,10 +170,16 @@ def compare(
     Example: bandits compare results/quickstart-20260101T000000Z --agents ucb1,kl_ucb
     """
     from ..analysis.results.cells import by_environment
-    from ..analysis.results.identification import choose_ranking, choose_usual_metric, do_all_stop
+    from ..analysis.results.identification import (
+        choose_ranking,
+        choose_usual_metric,
+        do_all_stop,
+        explain_default_ranking,
+    )
     from ..analysis.results.linear_regret import note_linear_regret
     from ..analysis.results.log import Log
     from ..analysis.results.pairs import MANY_PAIRS
+    from ..analysis.results.partial_means import find_partial_means
     from ..analysis.results.tables import list_assumption_notes
     from .neural_compare import print_claim, print_search, print_separated
     from .tables import print_comparisons, print_verdicts
@@ -186,7 +192,7 @@ def compare(
         if log.search and not as_json and at is None:
             print_search(log, max_rows=0)
         _note_stopped_trials(log, at)
-        _print_run_notes(log, remark)
+        _print_run_notes(log, remark, at)
         if "space" in log.search and not as_json and all(info.replications == 1 for info in log.trials):
             remedy = 'Run the best ones again, or use --by "asha(replications=4)".'
             if log.objectives:
@@ -209,8 +215,11 @@ def compare(
     if reference is not None:
         raise BadParameter("--reference works only with neural runs; for agents, use --agents")
     log = log._split_swept_horizons()
-    if do_all_stop(log, log.cells):
-        column = column or choose_usual_metric(log, log.cells, at)
+    _print_run_notes(log, remark, at)  # first: a failure may leave nothing to compare
+    if not column and do_all_stop(log, log.cells):
+        column = choose_usual_metric(log, log.cells)
+        for line in explain_default_ranking(log, column):
+            remark(line)
     column = choose_ranking(log, column).metric
 
     max_pairs = None if all_pairs or as_json else MANY_PAIRS
@@ -227,14 +236,15 @@ def compare(
     _note_missing_intervals(log)
     for line in (*list_assumption_notes(log.cells), *note_linear_regret(log, column, at)):
         remark(line)
-    _print_run_notes(log, remark)
     _note_damaged_files(full_log)
     if as_json:
         tables = {"best": best, "sequential": verdicts}
         records = {key: None if table is None else table.to_dict("records") for key, table in tables.items()}
         print_json({"pairs": [pair.as_row() for pair in pairs], **records})
         return
-    print_comparisons(pairs, best, every=all_pairs)
+    partial = find_partial_means(log, column, at)
+    marks = {(cell.environment, cell.agent): partial[cell.key] for cell in log.cells if cell.key in partial}
+    print_comparisons(pairs, best, every=all_pairs, partial=marks)
     if verdicts is not None:
         print_verdicts(verdicts)
 
@@ -288,7 +298,7 @@ def export(
     other_labels = [text for text in label if text not in parameter_labels]
     log = selection.apply(selection.load(runs), labels=other_labels, exact=exact)
     if table in (PAPER, "compare", "best"):
-        column = column or _choose_budget_metric(log, at)
+        column = column or _choose_budget_metric(log)
     text_or_path = write_table(
         log, table, format_, out, at, column, against=against, label=heading, math=math, band=band, stream=sys.stdout
     )
@@ -298,7 +308,7 @@ def export(
     if table != "log":
         _note_stopped_trials(log, at)
     _note_damaged_files(log)
-    _print_run_notes(log, remark)
+    _print_run_notes(log, remark, at)
     if out:
         for line in describe_releases(log):
             remark(line)
@@ -390,7 +400,7 @@ def plot(
         log = selection.apply(selection.load(run), labels=label)
         say(save_overview(log, log.folders[0].place, out, name=kind[0], style=style))
         _note_damaged_files(log)
-        _print_run_notes(log, remark)
+        _print_run_notes(log, remark, at)
         return
 
     log = load_quietly(run, selection.skip_damaged)
@@ -404,7 +414,7 @@ def plot(
 
     figures, left_out = save_kinds(log, log.folders[0].place, kind, out, style=style, width=width, **plot_options)
     _note_damaged_files(log)
-    _print_run_notes(log, remark)
+    _print_run_notes(log, remark, at)
     for figure in figures:
         say(figure.path)
         if style != "default":
@@ -445,13 +455,13 @@ def watch(
     follow(run, pause=pause)
 
 
-def _choose_budget_metric(log: Log | NeuralLog, at: int | None) -> str | None:
+def _choose_budget_metric(log: Log | NeuralLog) -> str | None:
     """Return the deciding metric of a run on a fixed budget; None for any other run."""
-    from ..analysis.results.identification import choose_usual_metric, is_fixed_budget
+    from ..analysis.results.identification import choose_usual_metric
     from ..analysis.results.log import Log
 
-    if isinstance(log, Log) and is_fixed_budget(log, log.cells, at):
-        return choose_usual_metric(log, log.cells, at)
+    if isinstance(log, Log) and choose_usual_metric(log, log.cells) == "wrong":
+        return "wrong"
     return None
 
 
@@ -474,12 +484,12 @@ def _note_missing_intervals(log: Log | NeuralLog) -> None:
             remark(line)
 
 
-def _print_run_notes(log: Log | NeuralLog, write: Callable[[str], None]) -> None:
-    """Give the stored warnings, and say how the agents were tuned, and whether the user's code has changed since."""
+def _print_run_notes(log: Log | NeuralLog, write: Callable[[str], None], at: int | None = None) -> None:
+    """Say what the results lack, give their stored warnings, and add the notes on tuning and on changed code."""
     from ..analysis.results.caveats import list_caveats
     from ..analysis.results.stored_warnings import list_warnings
 
-    for line in list_warnings(log.cells, log.folders):
+    for line in list_warnings(log, at):
         write(line)
     for folder in log.folders:
         for line in list_caveats(folder):

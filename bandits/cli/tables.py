@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from rich.text import Text
@@ -133,7 +133,11 @@ def print_image_scores(scores: pd.DataFrame) -> None:
 
 
 def print_comparisons(
-    comparisons: Sequence[Comparison], best: pd.DataFrame | None = None, *, every: bool = True
+    comparisons: Sequence[Comparison],
+    best: pd.DataFrame | None = None,
+    *,
+    every: bool = True,
+    partial: Mapping[tuple[str, str], str] = {},
 ) -> None:
     """Print each agent's probability of being the best, and a sentence for each pair, grouped by environment.
 
@@ -141,6 +145,7 @@ def print_comparisons(
         comparisons: The pairs, beginning with the best agent's pairs.
         best: Rows of `Log.best`, printed by their means.
         every: Print every pair. If False, a long list is cut to the best agent's pairs.
+        partial: What a partial mean covers, by environment and agent. Such means come last.
     """
     by_environment: dict[str, list[Comparison]] = {}
     for pair in comparisons:
@@ -157,6 +162,8 @@ def print_comparisons(
         if best is not None:
             rows = best[best["environment"] == environment]
             rows = rows.sort_values("mean", ascending=not pairs[0].larger_is_better)
+            marked = {agent: f"{agent} ({text})" for (name, agent), text in partial.items() if name == environment}
+            rows = rows.iloc[rows["agent"].isin(marked).argsort(kind="stable")].replace({"agent": marked})
             if not every:
                 rows = rows.head(MAX_ROWS)
             body = [
@@ -172,13 +179,14 @@ def print_comparisons(
             print_table("", columns, body)
 
         printed_pairs = pairs
+        leader = next((pair.agent for pair in pairs if (environment, pair.agent) not in partial), pairs[0].agent)
         if not every and len(pairs) > MAX_PAIRS:
-            printed_pairs = [pair for pair in pairs if pairs[0].agent in (pair.agent, pair.other)][:MAX_ROWS]
+            printed_pairs = [pair for pair in pairs if leader in (pair.agent, pair.other)][:MAX_ROWS]
         for pair in printed_pairs:
             say(f"  {pair.line}")
         n_hidden += len(pairs) - len(printed_pairs)
         if n_hidden:
-            qualifier = "" if len(printed_pairs) == MAX_ROWS else f" without {pairs[0].agent}"
+            qualifier = "" if len(printed_pairs) == MAX_ROWS else f" without {leader}"
             say(f"  {n_hidden:,} pairs{qualifier} are not shown: --all prints them")
 
     if len(by_environment) == 1:

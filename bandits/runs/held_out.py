@@ -16,7 +16,13 @@ from statistics import fmean
 from typing import Any, Unpack
 
 from ..analysis.results.goals import Criterion, choose_criterion
-from ..analysis.results.identification import choose_usual_metric, do_all_stop, is_fixed_budget
+from ..analysis.results.identification import (
+    choose_usual_metric,
+    compute_ranking_mean,
+    describe_undecided,
+    do_all_stop,
+    is_fixed_budget,
+)
 from ..analysis.results.log import Log, load_regret
 from ..budgets import has_fixed_budget
 from ..errors import BadParameter, NotLogged
@@ -140,6 +146,7 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
     criterion.warn_of_unknown_goal()
     groups = group_settings_by_agent(study)
     best_settings = [_choose_best_setting(settings, costs, criterion.metric) for settings in groups]
+    _check_decided(log, tuning_run.cells, best_settings, criterion.metric)
     entry: TuningEntry = {
         "metric": criterion.metric,
         "goal": criterion.goal,
@@ -210,10 +217,21 @@ def _compute_costs(log: Log, cells: Sequence[Cell], criterion: Criterion) -> dic
     info_by_key = {info.cell: info for info in log.cells}
     costs: dict[str, dict[str, float]] = {}
     for cell in cells:
-        values = log.values(info_by_key[cell.key], criterion.metric, cell.horizon)[1]
-        mean = float(values.mean()) if values.size else math.nan
+        mean = compute_ranking_mean(log, info_by_key[cell.key], criterion.metric, cell.horizon)
         costs.setdefault(_hash_spec(cell.agent), {})[_hash_spec(cell.environment)] = criterion.sign * mean
     return costs
+
+
+def _check_decided(log: Log, cells: Sequence[Any], chosen: Sequence[Spec], metric: str) -> None:
+    """Refuse a choice that rests on a lower bound, as the mean of undecided replications is."""
+    hashes = set(map(_hash_spec, chosen))
+    keys = {cell.key for cell in cells if _hash_spec(cell.agent) in hashes}
+    for cell in log.cells:
+        if cell.key in keys and (undecided := describe_undecided(log, cell, metric)):
+            raise BadParameter(
+                f"{cell.agent} leads by {metric}, but has {undecided} on {cell.environment}, so its mean is only a "
+                "lower bound: raise the horizon, or leave this setting out"
+            )
 
 
 def _choose_best_setting(settings: Sequence[Spec], costs: Mapping[str, Mapping[str, float]], metric: str) -> Spec:

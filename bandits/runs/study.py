@@ -92,7 +92,7 @@ def run(
         raise PlayError(f"no setting was chosen: {result.failures[0]}. Fix the cause, and repeat the call")
 
     log = load(result.place)
-    for line in (*list_warnings(log.cells, log.folders), *list_caveats(RunFolder(result.place))):
+    for line in (*list_warnings(log), *list_caveats(RunFolder(result.place))):
         remark(line)
     if isinstance(log, Log):
         log._has_warned = are_notes_shown()

@@ -35,11 +35,16 @@ def pair_line(pair: Mapping[str, Any]) -> str:
         return f"{agent} and {other} cannot be compared: {quantity} is NaN or infinite in some replications; {sample}"
     if math.isnan(pair["low"]):  # one item, or one network, played several times
         return f"{agent} and {other} cannot be compared: {sample}"
+    undecided = _name_undecided(pair)
+    if undecided and not pair["separated"]:
+        return f"{agent} and {other} cannot be compared by {quantity}: {undecided}"
     if pair["gain"] == pair["low"] == pair["high"] == 0:
         return f"{agent} and {other} are equal: the same {quantity} throughout; {sample}"
 
     gain = _format_gain(pair["gain"], pair["low"], pair["high"])
     difference = f"{gain} {quantity}; {p_value(pair['p_holm'])}, {sample}"
+    if undecided:
+        difference = f"at least {difference} ({undecided})"
     if pair["separated"]:
         relation = "better" if pair["judged"] else "lower"
         return f"{agent} is {relation} than {other} by {difference}{pair.get('caveat', '')}"
@@ -59,12 +64,22 @@ def verdict_line(verdict: Mapping[str, Any], column: str, margin: float, *, judg
     replications = whole(verdict["replications"])
     gain = _format_gain(verdict["gain"], verdict["low"], verdict["high"])
     difference = f"{gain} {column} at look {verdict['look']}, {replications} paired replications"
+    if undecided := _name_undecided(verdict):
+        if verdict["state"] != "separated":
+            return f"{agent} and {other} cannot be compared by {column}: {undecided}"
+        difference = f"at least {difference} ({undecided})"
     return {
         "separated": f"{agent} is {'better' if judged else 'lower'} than {other} by {difference}",
         "equivalent": f"{agent} and {other} are equivalent within {margin:g}: difference {difference}",
         "same": f"{agent} and {other} are equal: the same {column} in {replications} replications",
         "open": f"{agent} and {other} are not separated: difference {difference}",
     }[verdict["state"]]
+
+
+def _name_undecided(pair: Mapping[str, Any]) -> str:
+    """Return the clause on the agents of a pair whose means are lower bounds; empty if there are none."""
+    texts = zip((pair["agent"], pair["other"]), pair.get("undecided", ("", "")), strict=True)
+    return ", and ".join(f"{agent} has {text}" for agent, text in texts if text)
 
 
 def sequential_note(alpha: float, fewest: int) -> str:

@@ -12,7 +12,7 @@ fewer replications, and the baseline, which ignores the causes, is sequential ha
 
 import numpy as np
 
-from bandits import Feedback, environment, simulate
+from bandits import Feedback, environment, fixed_budget, simulate
 
 N = 50
 WATCH = 2 * N  # arm i sets cause i to 0, and arm N + i sets cause i to 1
@@ -63,6 +63,7 @@ class WatchThenAct:
         self.samples[sampled] += 1
         self.wins[sampled] += reward
 
+    @fixed_budget
     def answer(self, t):
         if t < self.horizon:
             return -1

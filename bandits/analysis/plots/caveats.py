@@ -12,7 +12,7 @@ from ..results.views import LogView
 View = TypeVar("View", bound=LogView)
 
 
-def select_drawable(log: View, column: str) -> tuple[View, list[str]]:
+def select_drawable(log: View, column: str, at: int | None = None) -> tuple[View, list[str]]:
     """Return the log without the agents whose messages or bits were not counted, and notes for the caption.
 
     Raises:
@@ -24,7 +24,7 @@ def select_drawable(log: View, column: str) -> tuple[View, list[str]]:
         if (reason := explain_uncounted_column(log, cell, column))
     }
     drawable = log._without_cells(uncounted)
-    notes = describe_partial_means(drawable)
+    notes = describe_partial_means(drawable, column, at)
     if uncounted:
         agents = "; ".join(dict.fromkeys(uncounted.values()))
         if not drawable.cells:

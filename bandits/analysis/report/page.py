@@ -26,9 +26,10 @@ from ..results.identification import (
 from ..results.linear_regret import note_linear_regret
 from ..results.log import Log
 from ..results.pairs import MANY_PAIRS
+from ..results.partial_means import find_partial_means
 from ..results.references import select_contenders
 from ..results.several_runs import combine_records
-from ..results.stored_warnings import list_warnings
+from ..results.stored_warnings import list_warnings, qualify_verdict
 from ..results.tables import environment_notes, list_assumption_notes, note_zero_regret
 from ..statistics.comparison import Comparison
 from .about import describe_agents, describe_environment, describe_runs, render_primer
@@ -101,9 +102,9 @@ def build_page(
     figure_parts = render_figures(figures, lacking)
     environments = [environment["name"] for environment in data["environments"]]
     body = [
-        _render_header(opened, record, environments, headline),
+        _render_header(opened, record, environments, qualify_verdict(opened, headline)),
         *render_failures(record, opened.damaged),  # damaged files are known only after the log has been read
-        *warnings(list_warnings(opened.cells, opened.folders)),
+        *warnings(list_warnings(opened)),
         *warnings([*ranking_notes, *list_assumption_notes(opened.cells), *note_linear_regret(opened, opened.column())]),
         *describe_runs(opened.folders),
         render_primer(opened),
@@ -159,7 +160,8 @@ def _write_headline(log: Log, summary: pd.DataFrame, column: str, pairs: Sequenc
     if caveats:
         winners = f"{winners.removesuffix('.')}{''.join(caveats.values())}."
 
-    ranked = summary.dropna(subset=column).sort_values(column, ascending=choose_criterion(log.cells, column).sign > 0)
+    whole = summary[~summary["cell"].isin(list(find_partial_means(log, column)))]
+    ranked = whole.dropna(subset=column).sort_values(column, ascending=choose_criterion(log.cells, column).sign > 0)
     competes = ranked["cell"].isin([cell.key for cell in select_contenders(log.cells)])
     if competes.all() or not competes.any():
         return winners

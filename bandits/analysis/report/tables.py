@@ -152,9 +152,11 @@ def facts_table(facts: Mapping[str, Any] | Iterable[tuple[str, Any]]) -> Html:
 
 
 def _format_difference(pair: Comparison, sign: str) -> str:
-    if math.isnan(pair.gain) or math.isnan(pair.p):
+    if math.isnan(pair.gain) or math.isnan(pair.p) or (any(pair.undecided) and not pair.separated):
         return "-"
     if pair.gain == 0:
         return "="
     gain = f"{sign}{number(abs(pair.gain), 3)}"
+    if any(pair.undecided):
+        return f"{'≥' if sign == '+' else '≤'} {gain}"
     return gain if pair.separated else f"({gain})"

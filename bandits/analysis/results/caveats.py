@@ -11,9 +11,8 @@ from .trials.independence import list_dependence_notes
 
 
 def read_warnings(place: str) -> list[str]:
-    """Return the stored warnings of all cells of a run."""
-    log = load_quietly(place, skip_damaged=True)
-    return list_warnings(log.cells, log.folders)
+    """Return what the cells of a run lack, and their stored warnings."""
+    return list_warnings(load_quietly(place, skip_damaged=True))
 
 
 def list_caveats(folder: RunFolder) -> list[str]:

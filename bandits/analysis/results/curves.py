@@ -51,7 +51,7 @@ def curves(
         raise NotLogged(log.why_empty())
     column = log.column(column)
 
-    notes = describe_partial_means(log)
+    notes = describe_partial_means(log, column if against else "", at)
     points = {}
     if against is None:
         index = pd.Index(np.unique(np.concatenate([cell.checkpoints for cell in log.cells])), name="t")

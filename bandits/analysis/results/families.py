@@ -140,7 +140,7 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
         return float(evidence.mean()) if len(evidence) else math.nan
 
     means = [[compute_mean(row.get(value)) for value in values] for row in rows.values()]
-    for line in (*describe_omitted_environments(log.cells, rows, against), *describe_partial_means(log)):
+    for line in (*describe_omitted_environments(log.cells, rows, against), *describe_partial_means(log, column, at)):
         warn_at_caller(line)
     index = pd.MultiIndex.from_tuples(rows, names=[name_kind(log.cells, kind) for kind in ("environment", "agent")])
     return pd.DataFrame(means, index=index, columns=make_value_index(values, against))

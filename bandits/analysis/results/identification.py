@@ -12,6 +12,7 @@ from ...errors import NotLogged, warn_at_caller
 from ...registry import find
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
+from ...text.wording import count
 from .cells import CellInfo, by_environment, expand_instances
 from .goals import Criterion, choose_criterion
 from .records import Records
@@ -20,6 +21,10 @@ if TYPE_CHECKING:
     import pandas as pd
 
 _SETTINGS = {"samples": "where all agents stop with an answer", "wrong": "on a fixed budget"}  # by deciding metric
+_BUDGET_ADVICE = (
+    'On a fixed budget, rank by errors: use column="wrong" (--column wrong), or put @fixed_budget above answer().'
+)
+_CENSORED = ("samples", "rounds", "wrong")  # the columns that are final only after an answer
 
 
 def select_best_arm_cells(log: Records, cells: Sequence[CellInfo] | None = None) -> list[CellInfo]:
@@ -37,14 +42,9 @@ def do_all_stop(log: Records, cells: Sequence[CellInfo]) -> bool:
     )
 
 
-def is_fixed_budget(log: Records, cells: Sequence[CellInfo], at: int | None = None) -> bool:
-    """Return whether all agents declare a fixed budget, and all their replications have a judged answer by a round."""
-    if not all(map(_declares_fixed_budget, cells)):
-        return False
-    return all(
-        log.logs(cell, "wrong") and not _compute_undecided_share(log, cell, cell.checkpoint(at))
-        for cell in select_best_arm_cells(log, cells)
-    )
+def is_fixed_budget(log: Records, cells: Sequence[CellInfo]) -> bool:
+    """Return whether all agents declare a fixed budget, and their answers can be judged."""
+    return all(_declares_fixed_budget(cell) and log.logs(cell, "wrong") for cell in cells)
 
 
 def _declares_fixed_budget(cell: CellInfo) -> bool:
@@ -52,11 +52,11 @@ def _declares_fixed_budget(cell: CellInfo) -> bool:
     return cell.fixed_budget or bool(entry and entry.built_in and has_fixed_budget(entry.user_class))
 
 
-def choose_usual_metric(log: Records, cells: Sequence[CellInfo], at: int | None = None) -> str:
+def choose_usual_metric(log: Records, cells: Sequence[CellInfo]) -> str:
     """Return the metric by which the field ranks these cells. On a fixed budget, samples differ only by rounding."""
     of_answers = None
     if do_all_stop(log, cells):
-        of_answers = "wrong" if is_fixed_budget(log, cells, at) else "samples"
+        of_answers = "wrong" if is_fixed_budget(log, select_best_arm_cells(log, cells)) else "samples"
     return choose_criterion(cells, of_answers=of_answers).metric
 
 
@@ -71,7 +71,23 @@ def explain_default_ranking(log: Records, metric: str | None = None) -> list[str
         lines.append(
             f'Agents are ranked by {metric}, but {where}, column="{own}" (--column {own}) is the usual measure.'
         )
+        if own == "samples":
+            lines[-1] += f" {_BUDGET_ADVICE}"
+    if metric == "samples" and any(_may_have_undeclared_budget(log, cells) for cells in groups):
+        lines.append(f"Agents are ranked by samples. {_BUDGET_ADVICE}")
     return lines
+
+
+def _may_have_undeclared_budget(log: Records, cells: Sequence[CellInfo]) -> bool:
+    """Return whether a user's agent has no budget, but plays beside one that has, or always answers in one round."""
+    for cell in select_best_arm_cells(log, cells):
+        entry = find("agent", cell.agent_name)
+        if cell.fixed_budget or (entry and entry.built_in):
+            continue
+        samples = log.values(cell, "samples", cell.horizon)[1]
+        if any(map(_declares_fixed_budget, cells)) or not (np.ptp(samples) or describe_undecided(log, cell)):
+            return True
+    return False
 
 
 def warn_of_default_ranking(log: Records, asked: str | None) -> None:
@@ -147,6 +163,25 @@ def _compute_undecided_share(log: Records, cell: CellInfo, t: int) -> float:
     return float(np.mean([np.mean(answer < 0) for answer in recommendations if answer.size]))
 
 
+def describe_undecided(log: Records, cell: CellInfo, column: str = "samples", at: int | None = None) -> str:
+    """Return "3 of 30 replications undecided" if these make the mean of a column a lower bound; otherwise ""."""
+    if column not in _CENSORED or cell.is_trial or not log.has_answers(cell):
+        return ""
+    t = at if at in cell.checkpoints else cell.horizon
+    arms = np.concatenate([log.values(part, "answer", t)[1].repeat(part.block) for part in expand_instances([cell])])
+    n_undecided = np.count_nonzero(arms < 0)
+    return f"{n_undecided:,} of {count(arms.size, 'replication')} undecided" if n_undecided else ""
+
+
+def compute_ranking_mean(log: Records, cell: CellInfo, column: str, t: int) -> float:
+    """Return the mean of a column, where a missing answer counts as wrong; NaN without replications."""
+    values = log.evidence(cell, column, t)[1]
+    mean = float(values.mean()) if values.size else np.nan
+    if column == "wrong" and describe_undecided(log, cell, column, t):
+        return mean + _compute_undecided_share(log, cell, t)
+    return mean
+
+
 def compute_answered_share(log: Records, cell: CellInfo, t: int) -> float:
     """Return the share of replications that an answer has ended by round t; 0 for an agent without answers."""
     return 1.0 - _compute_undecided_share(log, cell, t) if select_best_arm_cells(log, [cell]) else 0.0
@@ -160,10 +195,8 @@ def answer_tables(table: pd.DataFrame, log: Records | None = None) -> list[TextT
     tables = []
     cells_by_key = {cell.key: cell for cell in log.cells} if log else {}
     for environment, rows in table.groupby("environment", sort=False):
-        by_errors = False
-        if log and not rows["undecided"].any():
-            by_errors = is_fixed_budget(log, [cells_by_key[key] for key in rows["cell"]])
-        rows = rows.sort_values("wrong" if by_errors else "samples")
+        by_errors = log is not None and is_fixed_budget(log, [cells_by_key[key] for key in rows["cell"]])
+        rows = rows.assign(missed=rows["wrong"] + rows["undecided"]).sort_values("missed" if by_errors else "samples")
         bounds = ["-" if np.isnan(bound) else number(bound) for bound in rows["fewest"]]
         unit = rows.iloc[0].get("unit", "replication")
         title = f"{environment}   best arm, {int(rows['replications'].max()):,} {unit}s"
@@ -177,7 +210,9 @@ def answer_tables(table: pd.DataFrame, log: Records | None = None) -> list[TextT
         }
 
         if log and by_errors:
-            del columns["95 % interval"], columns["undecided"]
+            del columns["95 % interval"]
+            if not rows["undecided"].any():
+                del columns["undecided"]
             errors = [log.margins(cells_by_key[row.cell], "wrong", row.t).estimate_mean() for row in rows.itertuples()]
             limits = 100 * np.clip([(error.low, error.high) for error in errors], 0, 1)
             columns["95 % interval"] = [interval(low, high, 3) if low < high else "-" for low, high in limits]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import cache, partial
+from functools import cache, partial, reduce
 from itertools import combinations
 from typing import TYPE_CHECKING
 
@@ -24,7 +24,8 @@ from ..statistics.significance import find_common_indices, gaps
 from .cells import CellInfo, by_environment, read_facts
 from .goals import attach_goals, choose_criterion
 from .horizons import group_rivals
-from .identification import choose_ranking, compute_answered_share, select_best_arm_cells
+from .identification import choose_ranking, describe_undecided, select_best_arm_cells
+from .partial_means import find_partial_means, select_ranked_cells
 from .records import REWARDS, Records
 from .summaries import explain_uncounted_column, frame
 
@@ -85,9 +86,10 @@ def comparisons(
     criterion = choose_ranking(log, column)
     column = criterion.metric
     rivals = group_rivals(log.cells)
+    failures = log.failures
     for environment, cells in rivals.items():
         t = _find_common_round(cells, at)
-        samples = [_read_sample(log, cell, column, t) for cell in _select_comparable(log, cells, column)]
+        samples = [_read_sample(log, cell, column, t) for cell in select_comparable(log, cells, column)]
         samples = [sample for sample in samples if len(sample.values)]
         finished += len(samples)
         best_agent = None
@@ -106,11 +108,17 @@ def comparisons(
             judged=criterion.goal is not None,
             only=best_agent,
         )
-        stopping = {cell.agent: cell for cell in select_best_arm_cells(log, cells)}
+        by_agent = {cell.agent: cell for cell in cells}
+        undecided = {cell.agent: describe_undecided(log, cell, column, t) for cell in cells}
+        stopping = {cell.agent for cell in select_best_arm_cells(log, cells)}
         for pair in tested:
-            if pair.separated and {pair.agent, pair.other} <= stopping.keys():
-                caveat = _describe_worse_answers(log, stopping[pair.agent], stopping[pair.other], column, t, alpha)
-                pair = replace(pair, caveat=caveat)
+            winner, loser = by_agent[pair.agent], by_agent[pair.other]
+            if any(cut := (undecided[pair.agent], undecided[pair.other])):
+                pair = replace(pair, undecided=cut, separated=pair.separated and not cut[0])
+            if pair.separated and winner.key in failures:
+                pair = replace(pair, caveat=f", but {pair.agent} has failed in other replications")
+            elif pair.separated and {pair.agent, pair.other} <= stopping:
+                pair = replace(pair, caveat=_describe_worse_answers(log, winner, loser, column, t, alpha))
             pairs.append(pair)
 
     if not pairs:
@@ -132,16 +140,10 @@ def comparisons(
 
 
 def _describe_worse_answers(log: Records, winner: CellInfo, loser: CellInfo, column: str, t: int, alpha: float) -> str:
-    """Return the end of a sentence, if the winner by a column errs significantly more often; else an empty string.
-
-    An undecided replication is not wrong. So a winner by errors gets a clause if it answers less often.
-    """
+    """Return the end of a sentence, if the winner by a column errs significantly more often; else an empty string."""
     cells = (winner, loser)
-    if not all(log.has_answers(cell) and log.logs(cell, "wrong") for cell in cells):
+    if column == "wrong" or not all(log.has_answers(cell) and log.logs(cell, "wrong") for cell in cells):
         return ""
-    if column == "wrong":
-        own, other = (100 * compute_answered_share(log, cell, t) for cell in cells)
-        return f", but {winner.agent} answers less often: in {own:.1f} % against {other:.1f} %" if own < other else ""
 
     samples = [_read_sample(log, cell, "wrong", t) for cell in cells]
     (test,) = compare_samples("", samples, t=t, horizon=t, column="wrong", alpha=alpha, level=0.95)
@@ -164,10 +166,11 @@ def best(log: Records, at: int | None = None, column: str | None = None, *, goal
             is taken to be better, with a warning.
 
     Returns:
-        Columns environment, agent, t, replications (finished by all agents), mean, share_best (share of the
+        Columns environment, agent, t, replications (finished by all agents), mean, share_best (share of these
         replications in which the agent was the best; ties are divided) and chance_best_mean (probability that the
-        agent's mean is the best). chance_best_mean is above 90 % only if the agent is separated from every other agent,
-        as `compare` or `verdicts` says.
+        agent's mean is the best). mean and chance_best_mean use all replications of each agent. chance_best_mean is
+        above 90 % only if the agent is separated from every other agent, as `compare` or `verdicts` says. It is NaN
+        for an agent that cannot be ranked, such as one with failed replications.
     """
     rows = []
     criterion = choose_ranking(log, column)
@@ -182,32 +185,36 @@ def best(log: Records, at: int | None = None, column: str | None = None, *, goal
     if design and column == design["column"]:
         sequential = verdicts(log)
 
+    partial_means = find_partial_means(log, column, at)
     for environment, cells in group_rivals(log.cells).items():
         t = _find_common_round(cells, at)
-        cells = _select_comparable(log, cells, column)
+        cells = select_comparable(log, cells, column)
         if not cells:
             continue
         # Skip cells without results, such as failed cells.
         cells = [cell for cell in cells if log.values(cell, column, t)[0].size] or cells
-        units, values = common_values(log, cells, column, t)
-        margins = Margins(values)
-        if len(values) > 1 and all(log.replays_log(cell, column) for cell in cells):
-            margins = Margins.stack([log.margins(cell, column, t) for cell in cells])
-        elif any(cell.shares_noise for cell in cells):
-            margins = Margins.stack([log.margins(cell, column, t, units) for cell in cells])
+        _, values = common_values(log, cells, column, t)
+        ranked = select_ranked_cells(log, cells, partial_means, column, t, criterion.sign)
+        if len(ranked) == 1 < len(cells):  # nobody is left to beat
+            ranked = []
 
         shares = share_best(criterion.sign * values)
-        chances = chance_of_least_mean(criterion.sign * margins.values, margins.fold_noise())
-        if any(cell.block > 1 for cell in cells):
-            shares = np.full_like(shares, NAN)  # single replications were not kept
-        if np.isfinite(chances).all():
-            leader = cells[chances.argmax()].agent
+        has_unranked_bound = len(ranked) < len(cells) and any(describe_undecided(log, c, column, t) for c in cells)
+        if has_unranked_bound or any(cell.block > 1 for cell in cells):  # blocks keep no single replications
+            shares = np.full_like(shares, NAN)
+
+        own_values = {cell.key: _read_units(log, cell, column, t)[1] for cell in cells}
+        chances = _compute_chances(log, ranked, column, t, criterion.sign) if ranked else np.zeros(0)
+        if ranked and np.isfinite(chances).all():
+            leader = ranked[chances.argmax()].agent
             p = _compute_p_values(log, environment, cells, column, t, sequential, leader)
-            p_against_leader = np.array([p.get(frozenset((leader, cell.agent)), 0.0) for cell in cells])
-            chances = cap_by_p_values(chances, p_against_leader)
+            p_against_leader = np.array([p.get(frozenset((leader, cell.agent)), 0.0) for cell in ranked])
+            is_exact = sequential is None and list(map(len, own_values.values())) == [len(values)] * 2
+            chances = cap_by_p_values(chances, p_against_leader, is_exact=is_exact)
+        chance_by_key = {cell.key: float(chance) for cell, chance in zip(ranked, chances, strict=True)}
 
         for j, cell in enumerate(cells):
-            mean = float(values[:, j].mean()) if len(values) else NAN
+            mean = float(own_values[cell.key].mean()) if len(own_values[cell.key]) else NAN
             rows.append(
                 {
                     "environment": environment,
@@ -216,11 +223,30 @@ def best(log: Records, at: int | None = None, column: str | None = None, *, goal
                     "replications": cell.block * len(values),
                     "mean": mean,
                     "share_best": float(shares[j]),
-                    "chance_best_mean": float(chances[j]),
+                    "chance_best_mean": chance_by_key.get(cell.key, NAN),
                 }
             )
     criterion.warn_of_unknown_goal()
     return frame(rows, "environment agent t replications mean share_best chance_best_mean")
+
+
+def _compute_chances(log: Records, cells: list[CellInfo], column: str, t: int, sign: float) -> FloatArray:
+    """Return the probability that each cell has the best mean, (A,), from all units of each cell."""
+    samples = [log.evidence(cell, column, t) for cell in cells]
+    units = reduce(np.union1d, (numbers for numbers, _ in samples))
+    sizes = np.array([len(numbers) for numbers, _ in samples])
+    if min(len(_read_units(log, cell, column, t)[0]) for cell in cells) < 2:
+        return np.full(len(cells), NAN)
+    if (sizes == len(units)).all():
+        margins = Margins.stack([log.margins(cell, column, t) for cell in cells])
+        return chance_of_least_mean(sign * margins.values, margins.fold_noise())
+
+    # A full table, whose columns keep the means and standard errors of the samples, and are paired where these are
+    table = np.tile([values.mean() for _, values in samples], (len(units), 1))
+    for j, (numbers, values) in enumerate(samples):
+        scale = math.sqrt(math.comb(len(units), 2) / math.comb(len(values), 2))
+        table[np.searchsorted(units, numbers), j] += scale * (values - values.mean())
+    return chance_of_least_mean(sign * table, sizes=sizes)
 
 
 def _compute_p_values(
@@ -296,8 +322,13 @@ def verdicts(log: Records) -> pd.DataFrame | None:
             "threshold": verdict.threshold,
             "alpha": design["alpha"],
         }
-        line = verdict_line(row, tested.metric, design["margin"], judged=tested.goal is not None)
-        if verdict.state == "separated":
+        undecided = [describe_undecided(log, cell, tested.metric) for cell in (first, second)]
+        if undecided[0] or (undecided[1] and verdict.state != "separated"):
+            row["state"] = "open"
+        line = verdict_line(
+            row | {"undecided": undecided}, tested.metric, design["margin"], judged=tested.goal is not None
+        )
+        if row["state"] == "separated":
             line += _describe_worse_answers(log, first, second, tested.metric, first.horizon, design["alpha"])
         rows.append(row | {"line": line})
     return frame(rows, "environment agent other state look replications gain low high p threshold alpha line")
@@ -312,7 +343,7 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
     differences: list[FloatArray] = [np.empty((most, 0))]
     sign = choose_criterion(log.cells, column).sign
     for cells in by_environment(log.cells).values():
-        cells = _select_comparable(log, cells, column)
+        cells = select_comparable(log, cells, column)
         replications, final_values = common_values(log, cells, column, cells[0].horizon)
         if (finished := int((replications < most).sum())) < most:
             raise NotLogged(f"{cells[0].environment}: {finished} of {most} replications are finished by all agents")
@@ -323,7 +354,7 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
     return pairs, np.concatenate(differences, axis=1)
 
 
-def _select_comparable(log: Records, cells: list[CellInfo], column: str) -> list[CellInfo]:
+def select_comparable(log: Records, cells: list[CellInfo], column: str) -> list[CellInfo]:
     """Return the cells whose totals of a column can be compared.
 
     Regret and reward exclude agents that stop early, whose totals stop growing, unless all agents do. Communication
@@ -347,15 +378,17 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
             "Run them with the same seed"
         )
 
-    columns = []
-    for cell in cells:
-        read = log.evidence if cell.block > 1 else log.values
-        columns.append(read(cell, column, t))
+    columns = [_read_units(log, cell, column, t) for cell in cells]
     common = columns[0][0]
     for replications, _ in columns[1:]:
         common = common[find_common_indices(common, replications)[0]]
     aligned = [values[find_common_indices(replications, common)[0]] for replications, values in columns]
     return common, np.column_stack(aligned)
+
+
+def _read_units(log: Records, cell: CellInfo, column: str, t: int) -> tuple[IntArray, FloatArray]:
+    """Return the numbers and values of a cell's replications, blocks or instances."""
+    return log.evidence(cell, column, t) if cell.block > 1 else log.values(cell, column, t)
 
 
 def _find_common_round(cells: Sequence[CellInfo], at: int | None) -> int:

@@ -1,31 +1,49 @@
-"""The stored warnings of cells and trials, as the lines that stand beside their results. See `bandits.doubts`."""
+"""The lines that stand beside all results: what cells or trials lack, and their stored warnings (`bandits.doubts`)."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from contextlib import suppress
+from typing import TYPE_CHECKING, NamedTuple
 
 from ...doubts import mask_numbers
+from ...errors import RunFolderError
 from ...io.store.run_folder import RunFolder
 from ...text.wording import count, join_first_names
-from .cells import CellInfo, expand_instances
+from .cells import by_environment, expand_instances
 from .grouping import group_by
-from .trials.variants import TrialFacts
+from .identification import describe_undecided
+from .records import Records
+
+if TYPE_CHECKING:
+    from .trials.records import TrialRecords
 
 
 class _Subject(NamedTuple):
-    """A cell or trial with its warnings. A trial has no environment."""
+    """A cell or trial.
+
+    Attributes:
+        method, environment: Labels. A trial has no environment.
+        task: A key that is equal for the subjects that are compared.
+        texts: The stored warnings.
+        n_finished, n_declared: Numbers of replications.
+        failure: The cause of a failure in the last call of the run, or an empty string.
+    """
 
     method: str
     environment: str
+    task: object
     texts: Sequence[str]
+    n_finished: int
+    n_declared: int
+    failure: str
 
 
-def list_warnings(cells: Sequence[CellInfo | TrialFacts], folders: Sequence[RunFolder]) -> list[str]:
-    """Return a line for each warning on these cells, however many cells of a sweep have that warning."""
-    subjects = list(_list_subjects(cells, folders))
+def list_warnings(log: Records | TrialRecords, at: int | None = None) -> list[str]:
+    """Return a line for each shortfall and each warning of a log, however many cells of a sweep it concerns."""
+    subjects = list(_list_subjects(log))
     warned = [(text, subject) for subject in subjects for text in subject.texts]
-    lines = []
+    lines = [*_describe_missing_replications(subjects, log), *_describe_undecided_cells(log, at)]
     for group in group_by(warned, lambda pair: mask_numbers(pair[0])).values():
         names = _name_subjects([subject for _, subject in group], subjects)
         text = group[0][0]
@@ -35,16 +53,98 @@ def list_warnings(cells: Sequence[CellInfo | TrialFacts], folders: Sequence[RunF
     return lines
 
 
-def _list_subjects(cells: Sequence[CellInfo | TrialFacts], folders: Sequence[RunFolder]) -> Iterator[_Subject]:
-    """Yield each cell with the warnings of its plan, from cells.parquet, and of its play, from run.json."""
-    played = {folder.place: folder.read_record().warnings for folder in folders}
-    for cell in cells:
-        if isinstance(cell, TrialFacts):
-            yield _Subject(cell.trial, "", [*(cell.warnings or ()), *played.get(cell.run, {}).get(cell.key, ())])
-            continue
-        for instance in expand_instances([cell]):
-            texts = [text for run in played.values() for part in instance.sources for text in run.get(part.cell, ())]
-            yield _Subject(cell.agent, instance.environment, [*instance.warnings, *texts])
+def qualify_verdict(log: Records | TrialRecords, verdict: str) -> str:
+    """Add a sentence to the heading of a report, if replications are missing or undecided."""
+    if any(subject.n_finished < subject.n_declared for subject in _list_subjects(log)):
+        return f"{verdict} The study is incomplete, so the ranking may change.".lstrip()
+    if _describe_undecided_cells(log, None):
+        return f"{verdict} Some replications are undecided at the horizon.".lstrip()
+    return verdict
+
+
+def _list_subjects(log: Records | TrialRecords) -> Iterator[_Subject]:
+    """Yield each cell, with the warnings of its plan from cells.parquet, and those of its play from run.json."""
+    records = {folder.place: folder.read_record() for folder in log.folders}
+    causes = {entry["cell"]: entry["cause"] for record in records.values() for entry in record.failures}
+
+    if not isinstance(log, Records):
+        for trial in log.cells:
+            record = records[trial.run]
+            texts = [*(trial.warnings or ()), *record.warnings.get(trial.key, ())]
+            n = _count_finished(log.folders, trial.key)
+            is_done = record.is_search and trial.key not in causes  # a search chooses each trial's replications
+            task = trial.asked if trial.kind == "trial" and not record.is_search else trial.key
+            yield _Subject(
+                trial.trial, "", task, texts, n, n if is_done else trial.replications, causes.get(trial.key, "")
+            )
+        return
+
+    for cell in expand_instances(log.cells):
+        keys = [source.cell for source in cell.sources]
+        texts = [
+            *cell.warnings,
+            *(text for run in records.values() for key in keys for text in run.warnings.get(key, ())),
+        ]
+        n = sum(_count_finished(log.folders, key) for key in keys) if log.folders else cell.replications
+        failure = next((causes[key] for key in keys if key in causes), "")
+        yield _Subject(
+            cell.agent, cell.environment, (cell.environment, cell.horizon), texts, n, cell.replications, failure
+        )
+
+
+def _count_finished(folders: Sequence[RunFolder], key: str) -> int:
+    """Count the replications of a cell that any of the runs has, by the names of the files."""
+    n = stop = 0
+    for part in sorted(part for folder in folders for part in folder.unopened_parts(key)):
+        n += len(range(max(stop, part.first), part.last + 1))
+        stop = max(stop, part.last + 1)
+    return n
+
+
+def _describe_missing_replications(subjects: Sequence[_Subject], log: Records | TrialRecords) -> Iterator[str]:
+    """Yield a line for the failed cells, one for the unfinished cells, and one for cells smaller than their rivals."""
+
+    def describe(group: Sequence[_Subject]) -> str:
+        n_finished = sum(subject.n_finished for subject in group)
+        declared = count(sum(subject.n_declared for subject in group), "replication")
+        cells = f" in {len(group):,} cells" if len(group) > 1 else ""
+        return f"{_name_subjects(group, subjects)}, with {n_finished:,} of {declared}{cells}"
+
+    incomplete = [subject for subject in subjects if subject.n_finished < subject.n_declared]
+    if failed := [subject for subject in incomplete if subject.failure]:
+        yield f"Failed: {describe(failed)}. The first task failed in {failed[0].failure.rstrip('.')}."
+    if unfinished := [subject for subject in incomplete if not subject.failure]:
+        is_part = any(folder.read_record().status == "part" for folder in log.folders)
+        remedy = "'bandits merge' joins the parts" if is_part else "'bandits resume' plays the rest"
+        yield f"Unfinished: {describe(unfinished)}. {remedy}."
+
+    tasks = group_by(subjects, lambda subject: subject.task)
+    most = {task: max(subject.n_declared for subject in group) for task, group in tasks.items()}
+    if small := [subject for subject in subjects if subject.n_declared < most[subject.task]]:
+        smallest = min(small, key=lambda subject: subject.n_declared)
+        yield (
+            f"Fewer replications: {_name_subjects(small, subjects)}, with as few as {smallest.n_declared:,} beside "
+            f"{most[smallest.task]:,}. Means use all replications, and paired tests use the common ones."
+        )
+
+
+def _describe_undecided_cells(log: Records | TrialRecords, at: int | None) -> list[str]:
+    """Return a line on the best-arm agents that have not always answered by a round, if there are any."""
+    clauses = []
+    if isinstance(log, Records):
+        has_several = len(by_environment(log.cells)) > 1
+        with suppress(RunFolderError):  # damage is reported when results are read
+            for cell in log.cells:
+                if text := describe_undecided(log, cell, at=at):
+                    name = f"{cell.agent} on {cell.environment}" if has_several else cell.agent
+                    clauses.append(f"{name} has {text}")
+    if not clauses:
+        return []
+    when = "the horizon" if at is None else f"round {at:,}"
+    return [
+        f"Cut off at {when}: {join_first_names(clauses, 'and')}. The samples and errors of such an agent are only "
+        "lower bounds: give it more rounds."
+    ]
 
 
 def _name_subjects(warned: Sequence[_Subject], subjects: Sequence[_Subject]) -> str:

@@ -14,7 +14,7 @@ from ..statistics.comparison import Comparison
 from .cells import CellInfo, choose, expand_instances
 from .horizons import is_horizon_swept, split_by_horizon
 from .instances import average_instances
-from .pairs import comparisons
+from .pairs import MANY_PAIRS, comparisons
 from .records import Records
 from .references import select_contenders
 from .relabel import relabel_cells, round_cell_labels
@@ -103,8 +103,10 @@ class LogView(Records):
 
     def _compare_with_best(self, at: int | None, column: str, alpha: float) -> list[Comparison]:
         """Return the comparisons that decide the bold type of `Log.table`."""
+        sizes = {(cell.environment, len(self.evidence(cell, column, cell.checkpoint(at))[0])) for cell in self.cells}
+        is_unequal = len(sizes) > len(dict(sizes))
         with suppress(NotLogged):  # no environment has two agents
-            return comparisons(self, at, column=column, alpha=alpha, most=0)
+            return comparisons(self, at, column=column, alpha=alpha, most=MANY_PAIRS if is_unequal else 0)
         return []
 
     def _split_by_horizon(self) -> Self:

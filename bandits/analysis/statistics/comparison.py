@@ -156,7 +156,9 @@ class Comparison:
             alpha / family (the strictest that Holm may ask for), if the estimated effect size is true.
         unit: What all these numbers of replications count: "replication", or "instance" after `bandits.Log.over`.
         larger_is_better: Whether the first agent has the larger mean.
-        caveat: The clause that the first agent errs more often, or answers less often, than the other; usually empty.
+        caveat: The clause that the first agent errs more often than the other, or has failed; usually empty.
+        undecided: For both agents, the undecided replications that make the mean a lower bound, in words; usually
+            empty. If the first agent has some, the pair is not separated.
     """
 
     environment: str
@@ -187,6 +189,7 @@ class Comparison:
     unit: str = "replication"
     larger_is_better: bool = False
     caveat: str = ""
+    undecided: tuple[str, str] = ("", "")
 
     @property
     def line(self) -> str:
@@ -196,7 +199,7 @@ class Comparison:
     def as_row(self) -> dict[str, Any]:
         """Return all fields and the sentence, as a row of `bandits.Log.compare`."""
         row = vars(self) | {"line": self.line}
-        del row["larger_is_better"], row["caveat"]
+        del row["larger_is_better"], row["caveat"], row["undecided"]
         if self.when is None:  # agents on environments
             del row["when"], row["judged"], row["pairs"], row["task"]
         if self.unit == "replication":

@@ -18,7 +18,7 @@ from typing import Literal
 import numpy as np
 
 from ...errors import BadParameter
-from ...numerics.arrays import BoolArray, FloatArray
+from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.slopes import log_slopes
 
 __all__ = [
@@ -220,13 +220,18 @@ def share_best(values: FloatArray) -> FloatArray:
     return share
 
 
-def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) -> FloatArray:
+def chance_of_least_mean(
+    values: FloatArray, noise: FloatArray | None = None, *, sizes: IntArray | None = None
+) -> FloatArray:
     """Return the probability that each agent's mean is the least, ties shared out: (A,) from (R, A).
 
     Means are drawn from the t distribution around the sample means, with the covariance of the agents. So the
     chance that one of two agents is better is 1 - p / 2, with p of the paired t test, for any number of replications.
     NaN where a value is not finite. For instances, ``noise`` has the means of the shared replications.
+    If columns stand for samples of fewer than R values, their ``sizes``, (A,), give each mean its own tails.
     """
+    from scipy.special import chdtrc, chdtri
+
     margins = [values] if noise is None else [values, noise]
     if min(map(len, margins)) < 2 or not np.isfinite(values).all():
         return np.full(values.shape[1], np.nan)
@@ -236,7 +241,11 @@ def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) ->
     for margin in margins:
         n = len(margin)
         spread = np.linalg.qr(margin - margin.mean(axis=0)).R / math.sqrt(n * (n - 1))  # a root of the covariance
-        tails = np.sqrt((n - 1) / rng.chisquare(n - 1, size=(DRAWS, 1)))
+        squares = rng.chisquare(n - 1, size=(DRAWS, 1))
+        tails = np.sqrt((n - 1) / squares)
+        if sizes is not None:  # the same quantiles, so that equal samples stay paired
+            dof, positions = np.unique(sizes - 1, return_inverse=True)
+            tails = np.sqrt(dof / chdtri(dof, chdtrc(n - 1, squares)))[:, positions]
         sampled_means = sampled_means + tails * (rng.standard_normal((DRAWS, len(spread))) @ spread)
 
     tolerance = 1e-9 * np.abs(values).max()  # means that differ only by rounding are tied
@@ -245,20 +254,22 @@ def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) ->
     return chance
 
 
-def cap_by_p_values(chances: FloatArray, p: FloatArray) -> FloatArray:
+def cap_by_p_values(chances: FloatArray, p: FloatArray, *, is_exact: bool = True) -> FloatArray:
     """Cap the leading agent's probability of having the best mean, to agree with the tests: (A,).
 
-    Let p be the leader's largest p-value against another agent. The cap is 1 - p / 2, and at most 90 % if p is above
-    5 %. The excess probability goes to that other agent.
+    If the leader's largest p-value against another agent is above 5 %, the cap is 90 %. The excess probability goes to
+    that other agent.
 
     Args:
         chances: The result of `chance_of_least_mean`.
         p: Corrected p-values of the leader against each agent, (A,). The leader's own entry is ignored.
+        is_exact: For two agents, whether p is that of a single t test on all values. Then 1 - p / 2 is the chance
+            itself, without the error of sampling, and is a cap too.
     """
     leader = int(chances.argmax())
     others = np.where(np.arange(len(p)) == leader, -1.0, p)
     runner_up = int(others.argmax())
-    cap = 1.0 - min(others[runner_up], 1.0) / 2
+    cap = 1.0 - min(others[runner_up], 1.0) / 2 if is_exact and len(p) == 2 else 1.0
     if not others[runner_up] <= 0.05:  # more than 90 % is reserved for an agent that is separated from all others
         cap = min(cap, 0.9)
 

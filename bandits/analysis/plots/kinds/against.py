@@ -79,7 +79,7 @@ def draw_against(
     selection = opened.select(agents, environments)
     warn_of_default_ranking(selection, "regret" if ratio else column)
     column = "regret" if ratio else selection.column(column)
-    selection, notes = select_drawable(selection, column)
+    selection, notes = select_drawable(selection, column, at)
     sweep = _set_none_apart(families(selection.cells, parameter))
     points = [point for point in sweep.points if sweep.kind == "agent" or point.has_position]
     unswept_points = [point for point in sweep.points if sweep.kind == "environment" and not point.has_position]

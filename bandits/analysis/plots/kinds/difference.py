@@ -13,6 +13,7 @@ from ...results.cells import CellInfo, by_environment, choose, name_quantities
 from ...results.goals import choose_criterion
 from ...results.identification import choose_ranking
 from ...results.log import Band, Log, band_of
+from ...results.partial_means import find_partial_means
 from ...results.tables import environment_notes
 from ...statistics.crossed import Margins
 from ...statistics.significance import gaps
@@ -68,8 +69,10 @@ def draw_difference(
     references: dict[str, CellInfo] = {}
     bands: dict[str, dict[str, Band]] = {}  # by environment and agent
     missing = {}
+    partial = find_partial_means(all_agents, column)
     for environment, cells in by_environment(all_agents.cells).items():
-        reference_cell = _choose_reference(opened, cells, reference, selected_keys, column)
+        whole_keys = {cell.key for cell in cells if cell.key in selected_keys and cell.key not in partial}
+        reference_cell = _choose_reference(opened, cells, reference, whole_keys or selected_keys, column)
         if reference_cell is None:
             missing[environment] = f"{reference} did not play"
         elif compared_cells := [cell for cell in cells if cell.key in selected_keys and cell.key != reference_cell.key]:

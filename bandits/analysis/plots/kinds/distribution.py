@@ -78,7 +78,7 @@ def draw_distribution(
 
     selection = opened.select(agents, environments)
     column = selection.column(column)
-    selection, notes = select_drawable(selection, column)
+    selection, notes = select_drawable(selection, column, at)
     cells = selection.cells
     values = {cell.key: opened.singles(cell, column, cell.checkpoint(at))[1] for cell in cells}
     cells = [cell for cell in cells if len(values[cell.key])]

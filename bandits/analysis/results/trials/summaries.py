@@ -235,7 +235,8 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
         for variant in variants
     }
     worst = -np.inf if better == "larger" else np.inf
-    means = table["mean"].fillna(worst)  # NaN is no better than any number
+    has_failed = table["cell"].isin([variant.first.key for variant in variants if log.has_failed(variant)])
+    means = table["mean"].mask(has_failed).fillna(worst)  # NaN or a failure is no better than any number
     groups = means.groupby(table["cell"].map(group_keys), sort=False)
     rows = groups.idxmax() if better == "larger" else groups.idxmin()
     return table.loc[rows].assign(candidates=groups.size().to_numpy()).reset_index(drop=True)

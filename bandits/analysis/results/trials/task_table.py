@@ -67,7 +67,7 @@ def tabulate_trials(
         results = _add_note(results, f"Failed: {join_first_names(failed, 'and')}.")
     if any(trial.control for trial in log.trials):
         results = _add_note(results, "Controls are not ranked.")
-    return replace(results, warnings=list_warnings(log.cells, log.folders))
+    return replace(results, warnings=list_warnings(log))
 
 
 def _view_tasks(log: TrialRecords, column: str | None, at: int | None) -> MetricLog:
