@@ -65,8 +65,8 @@ def noise_or_unit_interval(problem: Problem) -> FloatArray | None:
     Raises:
         NeedsUnitRewards: The rewards are neither Gaussian nor in [0, 1].
     """
-    if problem.noise_sd is not None:
-        return problem.noise_sd
+    if problem._arm_sd is not None:
+        return problem._arm_sd
     if problem.reward_range == (0.0, 1.0):
         return None
     remedy = "rescale them" if problem.reward_range else ""
@@ -83,8 +83,8 @@ def reward_scale(problem: Problem, scale: float | None, agent: object = None) ->
     checks.positive("scale", scale, optional=True)
     if scale is not None:
         return np.full(problem.n_arms, float(scale))
-    if problem.noise_sd is not None:
-        return problem.noise_sd
+    if problem._arm_sd is not None:
+        return problem._arm_sd
 
     if agent is not None:
         warn_of_unknown_scale(problem, agent)
@@ -101,8 +101,8 @@ def noise_scale(problem: Problem, scale: float | None) -> FloatArray:
             )
         return np.full(problem.n_arms, float(scale))
 
-    if problem.noise_sd is not None:
-        return np.asarray(problem.noise_sd, dtype=np.float64)
+    if problem._arm_sd is not None:
+        return np.asarray(problem._arm_sd, dtype=np.float64)
     if problem.reward_range is None:
         raise build_reward_error(problem, "Gaussian or bounded rewards", "pass scale=")
     low, high = problem.reward_range

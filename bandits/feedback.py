@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import numpy as np
 
+from .errors import PlayError
 from .feedback_graph import FeedbackGraph, Revealed
 from .numerics.arrays import FloatArray, IntArray
 
@@ -79,7 +80,9 @@ class Feedback:
 
     def seen(self, action: IntArray) -> tuple[IntArray, FloatArray, IntArray]:
         """Return the observed positions of a slate (M, B): their arms, outcomes and replications, each (n,)."""
-        assert self.observations is not None  # slates always have observations
+        if self.observations is None or np.shape(self.observations) != action.shape:
+            actual = None if self.observations is None else np.shape(self.observations)
+            raise PlayError(f"the environment's feedback.observations has shape {actual}, expected {action.shape}")
         position, lane = np.nonzero(~np.isnan(self.observations))
         return action[position, lane], self.observations[position, lane], lane.copy()  # contiguous, as kernels expect
 

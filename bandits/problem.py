@@ -423,7 +423,8 @@ class Problem(Truth, Population, Rewards, Arms):
     Attributes:
         n_arms: Number of arms K.
         reward_range: Interval that contains every reward; None if rewards are unbounded.
-        noise_sd: Standard deviation of each arm's Gaussian noise, shape (K,); None if it is unknown or not Gaussian.
+        noise_sd: Standard deviation of each arm's Gaussian noise, shape (K,), or one number for all arms; None if it
+            is unknown or not Gaussian.
         context: Shape and bounds of the contexts; None if there are none.
         episode: Episode length of a Markov decision process, in which an action changes the next state. The context is
             then the state, one of d, as a one-hot vector. A context with a ``shape`` is a vector of observations
@@ -453,6 +454,18 @@ class Problem(Truth, Population, Rewards, Arms):
     if TYPE_CHECKING:  # in a frozen subclass, mypy would read the fields with the types that they are set with
         observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
         edge_probability: _EdgeProbability = field(default=_EdgeProbability())
+
+    @property
+    def _arm_sd(self) -> FloatArray | None:
+        """``noise_sd`` with an entry for each arm, as kernels need it. The field stays as the environment gave it."""
+        if self.noise_sd is None:
+            return None
+        sd = np.asarray(self.noise_sd)
+        if sd.shape == (self.n_arms,):
+            return sd
+        if sd.size not in (1, self.n_arms):
+            raise BadParameter(f"noise_sd has shape {sd.shape}, expected {(self.n_arms,)}, or one number for all arms")
+        return np.full(self.n_arms, sd.ravel(), dtype=np.float64)
 
     @cached_property
     def features(self) -> frozenset[Feature]:

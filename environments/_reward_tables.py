@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from functools import lru_cache
 from typing import Any
 
 import numpy as np
 
+from bandits.active_pin import applies
+from bandits.behaviour import Behaviour
 from bandits.errors import BadParameter
 from bandits.io.tables.files import add_digest, content_of, read_table
 from bandits.io.tables.first_line import find_doubtful_names, list_positions, looks_like_prices
-from bandits.io.tables.identifiers import counts_up, is_identifier, is_key
+from bandits.io.tables.identifiers import counts_up, is_identifier, is_key, may_be_saved_index
 from bandits.io.tables.layout import is_row_counter
 from bandits.io.tables.revisions import REVISED, is_former
 from bandits.io.tables.table import Table
@@ -33,12 +34,21 @@ def resolve_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
     if not is_former(digest):
         _refuse_ambiguous_first_line(resolved["data"])
-        return resolved
-    with suppress(BadParameter):  # a bad table is reported later, when the environment is built
+    try:
         table = read_table(resolved["data"], digest, resolved.get("decimal"))
-        if len(table) > 2 and any(is_key(table, name) for name in table.frame.columns):
-            resolved["digest"] = f"{digest}{REVISED}"  # stored runs that played such a column keep the bare digest
+    except BadParameter:  # a bad table is reported later, when the environment is built
+        return resolved
+
+    indices = [name for name in table.frame.columns if may_be_saved_index(table, name)]
+    if indices and applies(Behaviour.saved_indices_are_no_arms):  # only a new declaration asks
+        raise _ask_for_arms(indices[0])
+    if is_former(digest) and len(table) > 2 and any(is_key(table, name) for name in table.frame.columns):
+        resolved["digest"] = f"{digest}{REVISED}"  # stored runs that played such a column keep the bare digest
     return resolved
+
+
+def _ask_for_arms(column: str) -> ValueError:
+    return ValueError(f"column '{column}' may number the rows: name the columns of the arms with columns=[...]")
 
 
 def _refuse_ambiguous_first_line(path: str) -> None:
@@ -61,9 +71,7 @@ def read_reward_columns(
     if not columns and len(table) > 2:
         counters = [name for name in names if _may_be_row_number(table, name, digest)]
         if counters:
-            raise ValueError(
-                f"column '{counters[0]}' may number the rows: name the columns of the arms with columns=[...]"
-            )
+            raise _ask_for_arms(counters[0])
 
     values = np.stack([table.numbers(name, "rewards", empty=empty) for name in names], axis=1)
     if (blank := np.flatnonzero(np.isnan(values).all(axis=0))).size:

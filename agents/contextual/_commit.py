@@ -22,12 +22,12 @@ def require_fixed_features(problem: Problem) -> FloatArray:
         UnsupportedProblem: The features change, or have a norm above 1.
     """
     context = require_context(problem)
-    if context.features is None or context.features.shape[2] != 1:
+    if context.features is None or np.atleast_3d(context.features).shape[2] != 1:
         raise UnsupportedProblem(
             "needs features that are the same in every round and replication: use the environment misspecified_linear"
         )
 
-    features = np.ascontiguousarray(context.features[:, :, 0].T)
+    features = np.ascontiguousarray(np.atleast_3d(context.features)[:, :, 0].T)
     longest = max(math.hypot(*row) for row in features.tolist())
     if longest > 1.0 + 1e-9:
         raise UnsupportedProblem(f"needs features of norm at most 1, got a norm of {longest:.6g}: rescale them")
@@ -40,9 +40,9 @@ def get_largest_noise(problem: Problem) -> float:
     Raises:
         UnsupportedProblem: The noise level is not known.
     """
-    if problem.noise_sd is None:
+    if problem._arm_sd is None:
         raise UnsupportedProblem("needs Gaussian rewards of known noise level, got none")
-    return float(problem.noise_sd.max())
+    return float(problem._arm_sd.max())
 
 
 class QueryAndCommit:

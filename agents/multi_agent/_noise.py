@@ -16,7 +16,7 @@ class ArmNoise:
 
     def _read_relative_noise(self, problem: Problem) -> FloatArray:
         """Return each arm's noise level divided by the largest, (K,); exactly 1 for equal or unknown levels."""
-        sd = problem.noise_sd
+        sd = problem._arm_sd
         if sd is None or sd.min() == sd.max() or not self._uses_arm_noise:
             return np.ones(problem.n_arms)
         ratio: FloatArray = np.maximum(sd / sd.max(), _MIN_RATIO)

@@ -37,7 +37,7 @@ class BroadcastThompson(Broadcast):
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)
         self._stream = streams.agent
-        self._sd = problem.noise_sd
+        self._sd = problem._arm_sd
         self._low, high = problem.reward_range or (0.0, 1.0)
         self._width = (high - self._low) or 1.0
 

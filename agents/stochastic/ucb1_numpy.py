@@ -74,7 +74,7 @@ def choose_scale(problem: Problem, scale: float | None) -> float | FloatArray:
             raise ValueError(f"scale must be positive and finite, got {scale}")
         return scale
     if problem.noise_sd is not None:
-        return problem.noise_sd
+        return np.full(problem.n_arms, problem.noise_sd)
 
     if problem.reward_range is None and not agent_gets_notes.get():  # a run has its own note on built-in agents
         warnings.warn(

@@ -273,6 +273,13 @@ def _read_names(heading: Any, cells: Any, parameter: str, *, is_leading: bool) -
         if faulty[0]:
             fault = f"several rows for '{faulty[0]:.40}'"
         raise BadParameter(f"{parameter} has {fault}: give each row a name of its own")
+    is_index = (
+        is_leading and not is_text and len(set(names)) > 2 and (words == "id" or ROW_NUMBER_NAME.fullmatch(words))
+    )
+    if is_index and applies(Behaviour.saved_indices_are_no_arms):
+        raise BadParameter(
+            f"{parameter}: column '{heading}' may number the rows: remove it, or rename it if it is data"
+        )
     return None
 
 

@@ -44,7 +44,9 @@ class _Run:
             self.fingerprints[code["kind"], code["name"]].add(code["fingerprint"])
             self.sources[code["kind"], code["name"]].update(hashes.get(sha256, sha256) for sha256 in code["sources"])
 
-        entries = [("version", name, record.versions[name]) for name in LIBRARIES if name in record.versions]
+        # A built-in simulation gets a new key if a release changes its numbers. For other code, that is not certain.
+        packages = (*LIBRARIES, "bandits") if record.user_code or self.plugins or record.is_neural else LIBRARIES
+        entries = [("version", name, record.versions[name]) for name in packages if name in record.versions]
         for part in iter_part_metadata(folder):
             entries += part.get("compared_inputs", part.get("inputs", ()))
         self.reads: dict[_Name, set[Read]] = defaultdict(set)

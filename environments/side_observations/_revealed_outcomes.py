@@ -64,7 +64,7 @@ class RevealedOutcomes(OnGraph):
         self._outcomes = outcomes
         self._inner_step = inner_step
         self._key = streams.reward.substream("edges").key  # the inner environment may use any slot of its stream
-        self._reward_sd = inner.problem.noise_sd if scales_noise else None
+        self._reward_sd = inner.problem._arm_sd if scales_noise else None
         if self._reward_sd is not None and not np.all(self._reward_sd):
             raise ValueError(
                 "noise levels of edges scale the noise of rewards, but an arm has none. Give it a positive sd."

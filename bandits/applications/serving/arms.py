@@ -150,7 +150,7 @@ def add_arms(problem: Problem, n_arms: int) -> Problem:
     if reason := problem.why_unsupported(_EXTENSIBLE):
         raise BadParameter(f"cannot add arms: with_arms {reason}. Declare a new problem that describes all arms")
 
-    noise = problem.noise_sd
+    noise = problem._arm_sd
     if noise is not None:
         noise = np.full(n_arms, noise[0])
     names = problem.arm_names

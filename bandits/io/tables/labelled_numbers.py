@@ -35,7 +35,9 @@ from ...labels.matching import (
 from ...text.headings import PARAMETER_HEADINGS, find_column_of_means, find_columns
 from ...text.wording import count
 from .cells import is_missing, is_word, normalise_number, quote_cell
-from .layout import FIRST_YEAR, is_total
+from .file_formats.detection import decompress
+from .files import content_of
+from .layout import ADD_HEADING, FIRST_YEAR, describe_short_header, is_total
 from .margins import IsName, Line, drop_margins, summarises
 from .matrices import Cells, parse_entries, read_unsplit_cells
 
@@ -252,6 +254,8 @@ def _split_header_off(table: Cells, size: int | None) -> Cells:
     if len(table.lines) > 1 and _is_header(table, top_row, size):
         if all(len(row) == len(top_row) + 1 for _, row in table.lines[1:]):  # R gives row names no heading
             top_row = ["", *top_row]
+            if not decompress(content_of(table.name)).startswith(b'"'):  # as R writes by default
+                warn_at_caller(f"{table.name}: {describe_short_header('first')}. {ADD_HEADING}.")
         return table._replace(lines=table.lines[1:], header=top_row)
 
     # NumPy writes the header as a comment, and a header may begin with the heading "#".

@@ -13,6 +13,7 @@ from ...feedback_graph import FeedbackGraph, Revealed
 from ...numerics.arrays import IntArray
 from ...problem import Feedback, Problem, SparseFeedback
 from ...protocol import Environment
+from .problem_shapes import check_shape
 
 Step = Callable[[int, IntArray], Feedback]
 
@@ -77,16 +78,27 @@ class ValidatedStep:
     def __call__(self, t: int, action: IntArray) -> Feedback:
         """Play round t."""
         feedback = self._step(t, action)
-        if action.ndim > 1 or np.shape(getattr(feedback, "reward", 0.0)) != action.shape:
+        if np.shape(getattr(feedback, "reward", 0.0)) != action.shape:
             return feedback  # `RoundValidator` reports a wrong reward
 
+        lanes = action.shape if self._problem.arriving_learner is None else action.shape[1:]
         if isinstance(feedback, SparseFeedback) and feedback.lists is not None:
+            check_shape("lists.count", feedback.lists.count, [lanes])
+            depth = max(len(feedback.lists.arms), int(np.max(feedback.lists.count)))
+            for name in ("arms", "values", "sd"):
+                check_shape(f"lists.{name}", getattr(feedback.lists, name), [(depth, *lanes)])
+            if action.ndim > 1:
+                return feedback
             if t <= _THOROUGH_ROUNDS:
                 self._check_edges(t, action, feedback.lists)
             if t <= _THOROUGH_ROUNDS or not np.isfinite(feedback.lists.values).all():
                 self._check_values(action, feedback.lists)
             return feedback
-        return self._check_table(t, action, feedback)
+        if action.ndim == 1:
+            return self._check_table(t, action, feedback)
+        if feedback.observations is not None:
+            check_shape("feedback.observations", feedback.observations, [(self._problem.n_arms, *lanes)])
+        return feedback
 
     def _check_table(self, t: int, action: IntArray, feedback: Feedback) -> Feedback:
         """Return the feedback with a table of finite float64."""

@@ -127,11 +127,11 @@ class RoundValidator:
                     raise PlayError(f"the environment's reward and regret must be {expectation}")
             self._reward = reward
             self._regret = regret
-            if (shape := self._costs_shape) is not None and getattr(feedback.costs, "shape", None) != shape:
-                raise PlayError(
-                    f"the environment has budgets, so its feedback must include costs= of shape {shape}, got "
-                    f"{_describe_type(feedback.costs)}"
-                )
+        if (shape := self._costs_shape) is not None and getattr(feedback.costs, "shape", None) != shape:
+            raise PlayError(
+                f"the environment has budgets, so its feedback must include costs= of shape {shape}, got "
+                f"{_describe_type(feedback.costs)}"
+            )
         return feedback
 
 

@@ -77,6 +77,35 @@ class _OwnValues:
         return self._values
 
 
+class InfoFunction:
+    """A function in the ``info`` of a user's environment on arrays, whose result may have an axis of replications.
+
+    Args:
+        function: The user's function, or callable object.
+        has_lanes: Says whether a result has that axis, given the result and the call's arguments.
+        lane: The lane of such a result that the caller gets; None for the whole result.
+    """
+
+    def __init__(self, function: Any, has_lanes: Callable[..., bool], lane: int | None = None) -> None:
+        self.__wrapped__ = function
+        self.__has_lanes = has_lanes
+        self.__lane = lane
+
+    def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
+        """Call the function."""
+        values = self.__wrapped__(*arguments, **keywords)
+        if self.__lane is None or not self.__has_lanes(values, arguments, keywords):
+            return values
+        return _copy_lane(values, self.__lane)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(object.__getattribute__(self, "__wrapped__"), name)
+
+    def narrow_to_lane(self, lane: int) -> InfoFunction:
+        """Return the function of one replication."""
+        return InfoFunction(self.__wrapped__, self.__has_lanes, lane)
+
+
 def join_info(reference: Problem, problems: Sequence[Problem], collect: Callable[[str, int], Any]) -> dict[str, Any]:
     """Return the ``info`` of a batch. ``collect(name, t)`` calls the function of that name in every object."""
     info = dict(reference.info or {})
@@ -129,7 +158,9 @@ def _narrow_to_lane(problem: Problem, lane: int) -> Problem:
 
     info = problem.info or {}
     for name, value in info.items():
-        if callable(value):
+        if isinstance(value, InfoFunction):
+            changes.setdefault("info", dict(info))[name] = value.narrow_to_lane(lane)
+        elif callable(value):
             own = cut(value(1), [lane])[0] if isinstance(value, _OwnValues) else partial(_select_lane, value, lane)
             changes.setdefault("info", dict(info))[name] = own
     return problem.replace(**changes) if changes else problem

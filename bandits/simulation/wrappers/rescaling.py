@@ -91,7 +91,7 @@ class RewardScale:
         problem = self.problem.add_layer(RESCALING)
         changes: dict[str, Any] = {"reward_range": (0.0, 1.0)}
         if problem.noise_sd is not None:
-            changes["noise_sd"] = problem.noise_sd / self.width
+            changes["noise_sd"] = np.divide(problem.noise_sd, self.width)
         if (graph := problem.feedback_graph) is not None:
             changes["observation_sd"] = self._rescale_graph(graph)
         if (graph_at := problem.graph_at) is not None:

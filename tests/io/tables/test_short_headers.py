@@ -3,7 +3,11 @@
 import pytest
 
 from bandits import Streams, environment
+from bandits.active_pin import under_pin
+from bandits.errors import BadParameter
 from bandits.io.tables.files import read_table
+from bandits.io.tables.revisions import read_as_declared
+from bandits.neural.methods.peft.fine_tuning.source import hash_files
 
 
 def write_table(folder, first_cell, header="age,dose,label", separator=","):
@@ -17,9 +21,6 @@ def write_table(folder, first_cell, header="age,dose,label", separator=","):
 @pytest.mark.parametrize(
     ("first_cell", "header", "unnamed", "classes"),
     [
-        (lambda i: 20 + i % 11, "age,dose,label", "last", "xyz"),
-        (lambda i: 20.5 + i, "age,dose,label", "last", "xyz"),
-        (lambda i: 20 + i, "age,dose,label,", "last", "xyz"),
         (lambda i: 1 + i, "age,dose,label", "first", "pq"),
         (lambda i: f"case {i},7", "age,size,dose,label", "first", "pq"),
         (lambda i: f"{i % 4},7", "age,size,dose,label", "last", "xyz"),
@@ -39,9 +40,74 @@ def test_usual_table_of_r_gets_no_warning(tmp_path):
 
 
 @pytest.mark.filterwarnings("ignore:.*without a heading")
-def test_corrected_reading_has_another_key_than_the_pinned_reading(tmp_path):
-    today = environment("classification", data=write_table(tmp_path, lambda i: 20 + i % 11), label="label")
-    pinned = today.pin("0.12.0")
+@pytest.mark.parametrize(
+    ("first_cell", "header"),
+    [
+        (lambda i: 20 + i % 11, "age,dose,label"),
+        (lambda i: 20.5 + i, "age,dose,label"),
+        (lambda i: 20 + i, "age,dose,label,"),
+    ],
+)
+def test_file_that_two_releases_read_differently_gets_a_question_unless_pinned(tmp_path, first_cell, header):
+    path = write_table(tmp_path, first_cell, header)
+    today = environment("classification", data=path, label="label")
+    pinned = [today.pin("0.13.0"), today.pin("0.12.0")]
 
-    assert [spec.build(Streams(0, 2)).problem.n_arms for spec in (today, pinned)] == [3, 2]
-    assert today.identity != pinned.identity
+    for read in (lambda: today.build(Streams(0, 2)), lambda: read_table(path), lambda: hash_files("text", path)):
+        with pytest.raises(BadParameter, match="first or the last heading"):
+            read()
+    assert [spec.build(Streams(0, 2)).problem.n_arms for spec in pinned] == [3, 2]
+    assert pinned[0].identity != pinned[1].identity
+    for release, classes in (("0.13.0", "xyz"), ("0.12.0", "pq")):
+        with under_pin(release), read_as_declared(hash_files("text", path)):
+            assert set(read_table(path).frame["label"]) == set(classes)
+
+
+@pytest.mark.parametrize(("header", "classes"), [("id,age,dose,label", "pq"), ("age,dose,label,site", "xyz")])
+def test_advised_heading_gives_the_right_table(tmp_path, header, classes):
+    assert set(read_table(write_table(tmp_path, lambda i: i % 11, header)).frame["label"]) == set(classes)
+
+
+def test_mostly_empty_last_column_gets_the_warning_and_trailing_separators_do_not(tmp_path):
+    rows = "".join(f"{i},{i / 7},{'xyz'[i % 3]},\n" for i in range(300))
+    (tmp_path / "bare.csv").write_text(f"dose,label,note\n{rows}")
+    (tmp_path / "late.csv").write_text(f"dose,label,note\n{rows}300,1.5,x,late\n")
+
+    assert len(read_table(str(tmp_path / "bare.csv"))) == 300
+    with pytest.warns(UserWarning, match="the last column is read without a heading"):
+        read_table(str(tmp_path / "late.csv"))
+
+
+def test_edge_list_and_file_of_means_get_the_warning(tmp_path):
+    edges = "source,target\n" + "".join(f"{k},{k % 5},{(k + 1 + k // 5) % 5}\n" for k in range(10))
+    (tmp_path / "short.csv").write_text(edges)
+    (tmp_path / "full.csv").write_text(f"id,{edges}")
+    (tmp_path / "means.csv").write_text("mean\nash,0.2\noak,0.7\nelm,0.4\n")
+
+    with pytest.warns(UserWarning, match="the first column is read without a heading"):
+        coins = environment("bernoulli", means=str(tmp_path / "means.csv"))
+    with pytest.warns(UserWarning, match="the last column is read without a heading"):
+        environment("multi_agent", of=coins, network=str(tmp_path / "short.csv"), weights="ignore")
+    team = environment("multi_agent", of=coins, network=str(tmp_path / "full.csv"), weights="ignore")
+    assert team.build(Streams(0, 2)).problem.n_learners == 5
+
+
+@pytest.mark.parametrize("name", ["reward_sequence", "arms"])
+@pytest.mark.parametrize("heading", ["", "index"])
+def test_index_that_repeats_is_no_arm(tmp_path, name, heading):
+    path = tmp_path / "months.csv"
+    path.write_text(f"{heading},A,B\n" + "".join(f"{i % 12},{i % 2},{i % 5 / 4}\n" for i in range(24)))
+    today = environment(name, data=str(path))
+
+    with pytest.raises(BadParameter, match="may number the rows"):
+        today.build(Streams(0, 2))
+    assert environment(name, data=str(path), columns=["A", "B"]).build(Streams(0, 2)).problem.n_arms == 2
+    assert today.pin("0.13.0").build(Streams(0, 2)).problem.n_arms == 3
+
+
+def test_index_that_repeats_is_no_arm_in_a_table_of_means(tmp_path):
+    path = tmp_path / "means.csv"
+    path.write_text("index,A,B\n" + "".join(f"{i % 3},0.{i},0.7\n" for i in range(6)))
+
+    with pytest.raises(BadParameter, match="may number the rows"):
+        environment("collaborative", means=str(path), n_learners=6).build(Streams(0, 2))

@@ -77,7 +77,7 @@ def _has_wide_prior(agent: Spec, facts: InstanceFacts) -> bool:
 
 
 def _needs_no_accuracy(agent: Spec, facts: InstanceFacts) -> bool:
-    sd = facts.problem.noise_sd
+    sd = facts.problem._arm_sd
     return "accuracy" in agent.given or (sd is not None and not sd.any())
 
 
@@ -86,10 +86,10 @@ def _follows_unit(agent: Spec, facts: InstanceFacts) -> bool:
     context = facts.problem.context
     if _sets("alpha")(agent, facts):
         return True
-    if context is None or facts.problem.noise_sd is None:
+    if context is None or facts.problem._arm_sd is None:
         return False
 
-    sd = float(facts.problem.noise_sd.max())
+    sd = float(facts.problem._arm_sd.max())
     if context.parameter_norm is not None and context.parameter_norm <= max(sd, 1.0):
         return True
     return sd >= 1.0 and math.hypot(facts.mean, facts.spread) <= 2.0 * sd
