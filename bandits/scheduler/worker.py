@@ -169,7 +169,9 @@ class WorkerEnded(Exception):
             name = {member.value: member.name for member in signal.Signals}.get(-status, f"signal {-status}")
             message = f"killed by {name}"
             if name == "SIGKILL":
-                message += ", possibly out of memory: fewer --workers or a smaller --batch may help"
+                message += ", possibly out of memory"
+                if isinstance(work, Task):
+                    message += f": {work.job.memory_remedy}"
         elif status == UNGUARDED_SCRIPT and not dump.startswith(_READY):
             message = "it imported a script that starts a run: put that code under 'if __name__ == \"__main__\":'"
         elif status == 1 and not dump.startswith(_READY):

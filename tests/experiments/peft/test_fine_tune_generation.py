@@ -1,9 +1,11 @@
 """Generated answers of `fine_tune`: equality with plain ``generate``, metrics, and today's model families."""
 
+import copy
 import json
 import math
 import warnings
 from contextlib import nullcontext
+from unittest.mock import Mock
 
 import pandas as pd
 import pytest
@@ -20,7 +22,10 @@ from bandits.neural.plugins import register_metric, register_tuner
 from bandits.neural.progress_file import ProgressFile
 from bandits.neural.trials.cells import TrialCell
 from bandits.neural.trials.job import TrialJob
+from bandits.registry import lookup
 from bandits.scheduler.settings import Settings
+from bandits.scheduler.tasks import Task
+from bandits.scheduler.worker import WorkerEnded
 
 pytest.importorskip("peft")
 tokenizers = pytest.importorskip("tokenizers")
@@ -195,6 +200,9 @@ def test_end_token_that_is_not_learnt_gets_advice(declare, tmp_path, method, cha
         ("about .5", "0.50", "5"),
         ("so...5", "5", "0.5"),
         ("1,2,3", "3", "123"),
+        ("0.6666666666666667", "0.6666666666666666", "0.67"),
+        ("0.667", "0.6666666666666666", "0.6667"),
+        ("0.000333", "0.0003333333333333", "0.0006666666666666"),
         ("0.00001", "1e-05", "5"),
         ("12345678901234567891", "12,345,678,901,234,567,891", "12345678901234567890"),
     ],
@@ -213,6 +221,105 @@ def test_each_test_file_is_scored_and_kept_in_its_order(declare):
     assert [logged[f"number_match{file}"] for file in ("", "@a", "@b")] == [5 / 11, 2 / 6, 3 / 5]
     assert logged["loss"] == logged["loss@a"]
     assert "loss@b" not in logged
+
+
+def test_pin_keeps_the_former_scores_and_only_generating_trials_have_new_keys(declare, tmp_path):
+    rows = [{"prompt": prompt, "completion": "", "answer": "17.999999999999996"} for prompt in PROMPTS[36:]]
+    (tmp_path / "test_b.json").write_text(json.dumps(rows))
+    spec = declare(method="full", steps=50, lr=0.03, text=[*declare().given["text"][:2], str(tmp_path / "test_b.json")])
+    today, pinned = play(spec)[0], play(spec.pin("0.13.0"))[0]
+
+    assert (today["number_match@b"], pinned["number_match@b"]) == (1, 0)
+    assert today["loss"] == today["loss@a"] == pinned["loss@a"] < pinned["loss"]
+    assert spec.identity != spec.pin("0.13.0").identity
+    assert trial("fine_tune").identity == trial("fine_tune").pin("0.13.0").identity
+
+
+def test_references_without_numbers_get_a_warning_although_no_metric_is_named(declare, tmp_path):
+    pd.DataFrame({"prompt": PROMPTS[36:], "completion": "B", "answer": "B"}).to_csv(tmp_path / "test.csv", index=False)
+
+    with pytest.warns(UserWarning, match="5 of 5 test rows as wrong, because the reference has no number"):
+        declare(text=[declare().given["text"][0], str(tmp_path / "test.csv")]).build().check()
+
+
+def test_hook_that_indexes_a_position_takes_the_slow_path(declare):
+    @register_tuner
+    class SecondToken(Full):
+        def adapt(self, model):
+            model.transformer.wte.register_forward_hook(lambda _, __, x: x.index_fill(1, torch.tensor([1]), 0.1))
+            return model.requires_grad_()
+
+    training = prepare(declare(method="secondtoken"))
+    with pytest.warns(AdviceWarning, match="generation is slow"):
+        answers = train_and_generate(training)
+    assert answers == generate_singly(training, training.tuner.model, use_cache=False)
+
+
+def test_generation_has_its_own_batch_and_its_own_remedy(declare, monkeypatch):
+    sizes = []
+    decode = generation._Decoder.decode_with_cache
+    monkeypatch.setattr(
+        generation._Decoder, "decode_with_cache", lambda *given: sizes.append(len(given[1])) or decode(*given)
+    )
+    job = TrialJob(TrialCell(declare(micro_batch=1, generation_batch=8), 3, 1))
+
+    job.run(0, 1)
+    assert sizes == [8, 3]
+
+    monkeypatch.setattr(generation._Decoder, "_generate", Mock(side_effect=torch.OutOfMemoryError("out of memory")))
+    with pytest.raises(PlayError, match=r'generation_batch=2"$'):
+        job.run(0, 1)
+    assert "micro_batch or generation_batch" in str(WorkerEnded(Task(job, 0, 1), -9, ""))
+
+
+def compute_penalty(inputs, features, logits):
+    """A mean over the targets, which for completions are single tokens."""
+    is_target = inputs["targets"] != -100
+    return 0.3 * features[is_target].abs().mean() + 0.7 * (logits[is_target] - 1).square().mean()
+
+
+@pytest.mark.parametrize(("micro_batch", "max_grad_norm"), [(0, 0), (3, 0), (2, 0.01)])
+@pytest.mark.parametrize("objective", ["classification", "completion"])
+def test_gradients_with_a_penalty_equal_those_of_a_plain_loop(tmp_path, objective, micro_batch, max_grad_norm):
+    @register_tuner
+    class Penalised(Full):
+        def step(self, loss):
+            super().step(lambda: loss(penalty=compute_penalty))
+
+    pd.DataFrame({"text": PROMPTS[:39], "label": ["a", "bb", "cccc"] * 13}).to_csv(tmp_path / "rows.csv", index=False)
+    data = {"model": save_model(tmp_path / "model", "llama", DECODER), "text": str(tmp_path / "rows.csv")}
+    sizes = {"batch_size": 7, "micro_batch": micro_batch, "max_grad_norm": max_grad_norm}
+    training = prepare(trial("fine_tune", method="penalised", objective=objective, **data, **sizes))
+    model, head = copy.deepcopy((training.tuner.model, training.head))
+    inputs = training.task.make_inputs(training.batches[0], training.device)
+
+    mask = inputs["attention_mask"]
+    output = model(inputs["input_ids"], attention_mask=mask, output_hidden_states=True)
+    features = output.hidden_states[-1]
+    if objective == "classification":
+        features = (features * mask[..., None]).sum(1) / mask.sum(1, keepdim=True)
+    logits = head(features) if objective == "classification" else output.logits
+    loss = torch.nn.functional.cross_entropy(logits.flatten(0, -2), inputs["targets"].flatten())
+    (loss + compute_penalty(inputs, features, logits)).backward()
+    expected = [*model.parameters(), *head.parameters()]
+    torch.nn.utils.clip_grad_norm_(expected, max_grad_norm or math.inf)
+
+    assert training.evaluate(training.batches[0])["loss"] == pytest.approx(loss.item(), rel=1e-5)
+    assert training.step(1)[0].item() == pytest.approx(loss.item(), rel=1e-5)
+    for found, weight in zip([*training.tuner.weights, *training.head.parameters()], expected, strict=True):
+        assert (found.grad - weight.grad).norm() < 1e-4 * weight.grad.norm()
+
+
+def test_plug_ins_of_the_guide_score_letters_and_stay_near_the_base_model(declare, tmp_path):
+    load_from_guide("my_kl.py", tmp_path)
+    load_from_guide("my_choice.py", tmp_path)
+    free, anchored = (
+        play(declare(method="anchoredlora", options={"beta": beta}, steps=20, lr=0.02))[0] for beta in (0.0, 30.0)
+    )
+    choice_match = lookup("metric", "choice_match").target.function
+
+    assert free["loss"] < anchored["loss"] - 1
+    assert choice_match(["A car is left: (C).", "it is true", "Bob", "B"], ["C", "true", "B", "D"]) == 0.5
 
 
 def test_references_alone_need_a_metric_of_answers(declare):

@@ -62,8 +62,11 @@ class Tuner:
 
         return torch.optim.AdamW(weights, self.lr, weight_decay=0, fused=all(w.is_floating_point() for w in weights))
 
-    def step(self, loss: Callable[[], Tensor]) -> None:
-        """Make one step. ``loss()`` evaluates this step's batch, with the same dropout at every call."""
+    def step(self, loss: Callable[..., Tensor]) -> None:
+        """Make one step. ``loss()`` evaluates this step's batch, with the same dropout at every call.
+
+        ``loss(penalty=function)`` adds ``function(inputs, features, logits)``, a mean over each micro-batch.
+        """
         for weight in self.weights:
             weight.grad = None
         loss().backward()
@@ -201,7 +204,7 @@ class Peft(Tuner):
         options = {name: list(value) if isinstance(value, tuple) else value for name, value in options.items()}
         return peft.get_peft_model(model, _find_config_class(self.kind)(**defaults | options))
 
-    def step(self, loss: Callable[[], Tensor]) -> None:
+    def step(self, loss: Callable[..., Tensor]) -> None:
         """Make a step of AdamW. AdaLoRA adds its penalty, and then reallocates its ranks."""
         if self.kind != "adalora":
             super().step(loss)

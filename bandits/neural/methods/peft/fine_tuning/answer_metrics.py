@@ -16,6 +16,8 @@ _NUMBER = re.compile(
     )""",
     re.VERBOSE,
 )
+_FLOAT_DECIMALS = 10  # a number with so many decimals is a rounded fraction, such as 0.6666666666666666
+_TOLERANCE = Decimal("0.001")  # of such a number, as in evaluate.py of LLM-Adapters
 
 
 def find_last_number(text: str) -> Decimal | None:
@@ -26,10 +28,19 @@ def find_last_number(text: str) -> Decimal | None:
     return Decimal(("-" if minus else "") + digits.replace(",", ""))
 
 
-def match_numbers(answers: Sequence[str], references: Sequence[str]) -> float:
+def match_numbers(answers: Sequence[str], references: Sequence[str], *, exact: bool = False) -> float:
     """Return the share of answers whose last number equals the reference's. A text without a number matches nothing."""
     pairs = zip(map(find_last_number, answers), map(find_last_number, references), strict=True)
-    return sum(found is not None and found == expected for found, expected in pairs) / len(answers)
+    numbers = [(found, expected) for found, expected in pairs if found is not None and expected is not None]
+    return sum(found == expected or (not exact and _is_rounded(found, expected)) for found, expected in numbers) / len(
+        answers
+    )
+
+
+def _is_rounded(found: Decimal, expected: Decimal) -> bool:
+    """Return whether two numbers differ only by the rounding of a fraction: at most by `_TOLERANCE`, and by 1 %."""
+    is_fraction = any(-int(number.as_tuple().exponent) >= _FLOAT_DECIMALS for number in (found, expected))
+    return is_fraction and abs(found - expected) <= min(_TOLERANCE, abs(expected) / 100)
 
 
 NUMBER_MATCH = SampleMetric(name="number_match", function=match_numbers, better="larger")

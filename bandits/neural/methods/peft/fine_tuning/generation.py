@@ -21,6 +21,7 @@ from torch.nn.utils.rnn import pad_sequence
 
 from bandits.analysis.results.grouping import group_by
 from bandits.errors import AdviceWarning
+from bandits.neural.devices import is_out_of_memory
 from bandits.neural.pipelines.folder import silence_libraries
 
 from ...diffusion.denoisers import SampleMetric
@@ -42,13 +43,21 @@ class Answer(NamedTuple):
 
 
 def generate_answers(
-    training: FineTuning, rows: Sequence[int], max_new_tokens: int, report: Callable[[str], None] = lambda line: None
+    training: FineTuning,
+    rows: Sequence[int],
+    max_new_tokens: int,
+    report: Callable[[str], None] = lambda line: None,
+    batch_rows: int = 0,
 ) -> dict[int, Answer]:
-    """Return the answer to each row's prompt; no answers if the model has diverged. ``report`` gets progress lines."""
+    """Return the answer to each row's prompt; no answers if the model has diverged.
+
+    ``report`` gets progress lines. ``batch_rows`` answers are generated at once; by default, as in a training pass.
+    """
+    batch_rows = batch_rows or training.pass_rows
     task = training.task
     prompts = {row: task.questions[row].prompt for row in rows}
     rows = sorted(rows, key=lambda row: -len(prompts[row]))  # a lack of memory shows in the first batch
-    extremes = [prompts[rows[-1]], prompts[rows[0]]][: training.pass_rows]
+    extremes = [prompts[rows[-1]], prompts[rows[0]]][:batch_rows]
 
     answers: dict[int, Answer] = {}
     with _open_decoder(training) as decoder:
@@ -66,11 +75,11 @@ def generate_answers(
 
         due_at = time.monotonic()
         for group in groups:
-            for first in range(0, len(group), training.pass_rows):
+            for first in range(0, len(group), batch_rows):
                 if time.monotonic() >= due_at:
                     report(f"{len(answers):,} of {len(rows):,} answers generated")
                     due_at = time.monotonic() + _PROGRESS_S
-                some = group[first : first + training.pass_rows]
+                some = group[first : first + batch_rows]
                 written = decode([prompts[row] for row in some], max_new_tokens)
                 answers.update(zip(some, map(decoder.read_answer, written.tolist()), strict=True))
     return answers
@@ -109,7 +118,12 @@ class _Decoder(NamedTuple):
         """Return whether ``generate`` on a batch gives the first prompt the logits of the training's forward pass."""
         if not hasattr(type(self.model), "generate"):  # a wrapper's __getattr__ would bypass its forward pass
             return False
-        output = self._generate(prompts, _COMPARED_TOKENS, output_logits=True)
+        try:
+            output = self._generate(prompts, _COMPARED_TOKENS, output_logits=True)
+        except Exception as error:  # a method's hook may need whole rows; a true fault recurs in the forward pass
+            if is_out_of_memory(error):
+                raise
+            return False
         found = torch.stack(output.logits)[:, 0]
         tokens = torch.cat([prompts[0], output.sequences[0, -len(found) : -1].cpu()])
         expected = self.compute_logits(tokens[None])[0, -len(found) :]

@@ -38,3 +38,10 @@ def suggest_remedy(model: nn.Module, device: torch.device, *, pass_rows: int, is
     if not is_mixed and n_frozen > n_trained:
         options.append('--set "*.precision=bfloat16"')
     return f"Add {' '.join(options)}" if options else "Lower length or size, or use a device with more memory"
+
+
+def suggest_generation_remedy(batch_rows: int) -> str:
+    """Return the advice for a generation that has run out of memory, with ``batch_rows`` answers at once."""
+    if batch_rows > 1:
+        return f'Add --set "*.generation_batch={max(1, batch_rows // 4)}"'
+    return "Lower max_new_tokens or length, or use a device with more memory"
