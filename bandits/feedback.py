@@ -80,11 +80,18 @@ class Feedback:
 
     def seen(self, action: IntArray) -> tuple[IntArray, FloatArray, IntArray]:
         """Return the observed positions of a slate (M, B): their arms, outcomes and replications, each (n,)."""
-        if self.observations is None or np.shape(self.observations) != action.shape:
-            actual = None if self.observations is None else np.shape(self.observations)
-            raise PlayError(f"the environment's feedback.observations has shape {actual}, expected {action.shape}")
-        position, lane = np.nonzero(~np.isnan(self.observations))
-        return action[position, lane], self.observations[position, lane], lane.copy()  # contiguous, as kernels expect
+        outcomes = read_slate_outcomes(self, action)
+        position, lane = np.nonzero(~np.isnan(outcomes))
+        return action[position, lane], outcomes[position, lane], lane.copy()  # contiguous, as kernels expect
+
+
+def read_slate_outcomes(feedback: Feedback, action: IntArray) -> FloatArray:
+    """Return the outcome at each position of a slate, (M, B), and refuse another shape."""
+    outcomes = feedback.observations
+    if outcomes is None or np.shape(outcomes) != action.shape:
+        actual = "is missing" if outcomes is None else f"has shape {np.shape(outcomes)}"
+        raise PlayError(f"the environment's feedback.observations {actual}, expected the slate's shape {action.shape}")
+    return outcomes
 
 
 class SparseFeedback(Feedback):

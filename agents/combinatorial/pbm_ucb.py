@@ -20,6 +20,7 @@ from typing import Any
 import numpy as np
 
 from bandits import checks, register_agent
+from bandits.feedback import read_slate_outcomes
 from bandits.numerics.kernels import HUGE, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
@@ -61,8 +62,7 @@ class PBMUCB(ListPolicy):
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         super().update(t, action, feedback)
-        assert feedback.observations is not None  # slate environments always report observations
-        position, lane = np.nonzero(~np.isnan(feedback.observations))
+        position, lane = np.nonzero(~np.isnan(read_slate_outcomes(feedback, action)))
         self.looked[action[position, lane], lane] += self._looks[position]
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:

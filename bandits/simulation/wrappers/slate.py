@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 
 from ...fast_paths import is_built_in
+from ...feedback import read_slate_outcomes
 from ...numerics.arrays import IntArray
 from ...problem_features import NAMED_FEEDBACK, RESULTS, Layer
 from ...protocol import Abilities, Agent, BoolArray, Feedback, Problem
@@ -101,8 +102,7 @@ class SlateAgent:
             self._learn_each(t, *feedback.seen(action))
             return
 
-        assert feedback.observations is not None  # slates always have observations
-        for arm, value in zip(action, feedback.observations, strict=True):
+        for arm, value in zip(action, read_slate_outcomes(feedback, action), strict=True):
             seen = ~np.isnan(value)
             if seen.all():
                 self.agent.update(t, arm, Feedback(value, self._regret))
