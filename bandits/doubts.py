@@ -1,23 +1,26 @@
 """Doubts: the warnings that are stored with a cell or trial, and shown wherever its result is shown.
 
-The category decides. A plain `UserWarning` is a doubt, so a new warning cannot be lost by oversight. Advice on speed
-and progress has the category `AdviceWarning`. Failures and broken assumptions have their own records.
+The category decides. A plain `UserWarning` is a doubt, so a new warning cannot be lost by oversight. So is NumPy's
+warning of a NaN in a user's code. Advice on speed and progress has the category `AdviceWarning`. Failures and broken
+assumptions have their own records.
 """
 
 from __future__ import annotations
 
 import re
-import sys
-import traceback
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from itertools import chain
 from typing import Any
 
+from .errors import AdviceWarning
+from .warning_hooks import Notice, intercept_warnings
+
 _MAX_DOUBTS = 20  # per cell: a user's code may give a different warning in every round
-_SHOW_ALWAYS = ("always", None, UserWarning, None, 0)  # an item of `warnings.filters`
+_NAN = re.compile("invalid value encountered")
+_FILTERS = (("always", None, UserWarning, None, 0), ("default", _NAN, RuntimeWarning, None, 0))  # in `warnings.filters`
 
 _recorded: ContextVar[list[str]] = ContextVar("doubts")
 
@@ -30,34 +33,63 @@ def record_doubts() -> Iterator[list[str]]:
     the filters that the user's code adds meanwhile.
     """
     doubts: list[str] = []
-    forwarded: set[str] = set()
+    forwarded: set[tuple[str, str]] = set()
     filters: Any = warnings.filters
     show_as_usual = warnings.showwarning
     with warnings.catch_warnings():  # makes Python forget which warnings it has shown
         usual_filters = list(filters)
 
-    def show(message: Warning | str, category: type[Warning], filename: str, lineno: int, *more: Any) -> None:
-        if not issubclass(category, UserWarning):
-            show_as_usual(message, category, filename, lineno, *more)
-        elif str(message) not in forwarded:
-            if category is UserWarning:
-                doubts[:] = join_doubts(doubts, [str(message)])
-            with warnings.catch_warnings():
-                warnings.filters = usual_filters
-                warnings.showwarning = show_as_usual
-                warnings.warn_explicit(message, category, filename, lineno, _find_module(filename))
-            forwarded.add(str(message))
+    def record(notice: Notice) -> bool:
+        text = str(notice.message)
+        is_nan = isinstance(notice.message, RuntimeWarning) and _NAN.match(text)
+        if not (is_nan or isinstance(notice.message, UserWarning)):
+            return True
+        if (text, notice.user_line) in forwarded:
+            return False
+
+        if type(notice.message) is UserWarning:
+            doubts[:] = join_doubts(doubts, [text])
+        with warnings.catch_warnings():
+            warnings.filters = usual_filters
+            warnings.showwarning = show_as_usual
+            notice.warn()
+        if is_nan and notice.user_line:  # if a filter has raised the warning, there is no NaN
+            remedy = 'If that is intended, put the line under np.errstate(invalid="ignore")'
+            doubts[:] = join_doubts(doubts, [f"a NaN was computed at {notice.user_line} ({text}). {remedy}"])
+        forwarded.add((text, notice.user_line))
+        return False
 
     token = _recorded.set(doubts)
-    filters.insert(0, _SHOW_ALWAYS)
-    warnings.showwarning = show  # type: ignore[assignment]  # Python passes all arguments by position
+    filters[:0] = _FILTERS
     try:
-        yield doubts
+        with intercept_warnings(record):
+            yield doubts
     finally:
-        warnings.showwarning = show_as_usual
         with suppress(ValueError):  # the user's code has reset the filters
-            filters.remove(_SHOW_ALWAYS)
+            for item in _FILTERS:
+                filters.remove(item)
         _recorded.reset(token)
+
+
+@contextmanager
+def collected_warnings(name_subject: Callable[[], str] = str) -> Iterator[dict[str, Notice]]:
+    """Collect doubts and advice by their texts; warnings of other categories are shown as usual.
+
+    The doubts also go to `record_doubts`. ``name_subject`` is called while a warning is given.
+    """
+    notices: dict[str, Notice] = {}
+
+    def collect(notice: Notice) -> bool:
+        if type(notice.message) not in (UserWarning, AdviceWarning):
+            return True
+        if (text := str(notice.message)) not in notices:
+            notices[text] = notice._replace(subject=name_subject())
+            if type(notice.message) is UserWarning:
+                note_doubts(text)
+        return False
+
+    with warnings.catch_warnings(action="always", category=UserWarning), intercept_warnings(collect):
+        yield notices
 
 
 def note_doubts(*texts: str) -> None:
@@ -68,7 +100,7 @@ def note_doubts(*texts: str) -> None:
 
 def mask_numbers(text: str) -> str:
     """Return a warning without its numbers. Warnings that differ only in a round or a value count as equal."""
-    return re.sub(r"(?<=[\s(\[=])-?\d[\d.,]*(e[-+]?\d+)?", "#", text)
+    return re.sub(r"(?<![^\s(\[=])(\s*-?\d[\d.,]*(e[-+]?\d+)?)+\s*", "#", text)
 
 
 def join_doubts(*groups: Iterable[str]) -> list[str]:
@@ -77,9 +109,3 @@ def join_doubts(*groups: Iterable[str]) -> list[str]:
     for text in chain(*groups):
         distinct.setdefault(mask_numbers(text), text)
     return list(distinct.values())[:_MAX_DOUBTS]
-
-
-def _find_module(filename: str) -> str:
-    """Return the name of the running module that a warning points at, which a filter may name."""
-    frames = (frame for frame, _ in traceback.walk_stack(sys._getframe()) if frame.f_code.co_filename == filename)
-    return next((str(frame.f_globals.get("__name__")) for frame in frames), filename)

@@ -108,7 +108,8 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "runs.verify": _in(".playing", "plays_alike"),
     "scheduler.backends": _in(".playing", "Backend PoolBackend SerialBackend")
     | _in("scheduler.tasks", "Result", execute="Task.execute"),
-    "scheduler.calls": _in("scheduler.calls", answer="Call.execute", hearing="collected_warnings"),
+    "scheduler.calls": _in("scheduler.calls", answer="Call.execute")
+    | _in("doubts", "collected_warnings", hearing="collected_warnings"),
     "scheduler.crew": _in("scheduler.worker", Crew="IdleWorkers"),
     "scheduler.jobs": _in("scheduler.jobs", CellJob="Job"),
     "scheduler.news": _in(".playing", "telling"),

@@ -24,6 +24,7 @@ from ..scheduler.settings import Settings
 from ..simulation.cells.assumptions.notes import are_notes_shown
 from ..simulation.experiment import Experiment
 from ..text.terminal import remark
+from ..warning_hooks import skip_repeated_warnings
 from .code_state import find_diverged_modules
 from .held_out import Tuning, tune_and_run
 from .run import Run
@@ -99,6 +100,7 @@ def run(
     return log
 
 
+@skip_repeated_warnings()
 def run_study(
     study: Experiment | NeuralExperiment,
     tuning: Tuning | None,

@@ -33,6 +33,7 @@ from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
 from ..text.wording import count
+from ..warning_hooks import skip_repeated_warnings
 from .declarations import reopen_record
 from .run import Run, open_own_folder, resume, start
 
@@ -80,6 +81,7 @@ class StoppingRule:
         return cls(first, most, alpha, margin or 0.0)
 
 
+@skip_repeated_warnings()
 def start_until_separated(
     experiment: Experiment,
     rule: StoppingRule,
@@ -104,6 +106,7 @@ def start_until_separated(
     return _run_remaining_looks(run, rule, settings, progress, batch, started_at)
 
 
+@skip_repeated_warnings()
 def continue_until_separated(
     place: str | Path,
     most: int | None = None,

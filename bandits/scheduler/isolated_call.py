@@ -10,8 +10,9 @@ import warnings
 from collections.abc import Callable
 from typing import Any
 
-from ..errors import PlayError
+from ..errors import AdviceWarning, AssumptionWarning, PlayError, warn_at_caller
 from ..io.plugins.user_code import NOTHING, UserCode, user_code
+from ..warning_hooks import hold_warnings
 from .calls import Call
 from .gpus import list_gpu_slots
 from .jobs import Job
@@ -81,14 +82,21 @@ class IsolatedCall:
         if not self._worker.connection.poll(PATIENCE_S):
             self._progress.say(f"{what}: this takes a while; Ctrl-C ends it")
         try:
-            value, error, messages = self._worker.receive()
+            value, error, notices = self._worker.receive()
         except WorkerEnded as end:
             if end.timed_out:
                 raise PlayError(str(end)) from None
             raise PlayError(f"{what}: the worker process died: {end}") from None
 
-        for message in messages:
-            warnings.warn(message, stacklevel=3)
+        for notice in notices:
+            if type(notice.message) in (UserWarning, AdviceWarning, AssumptionWarning):
+                warnings.warn(notice.message, stacklevel=3)
+            elif notice.user_line:
+                notice.show()
+            else:  # the warning points at the worker's caller, which is no line of the user's
+                with warnings.catch_warnings(action="always"), hold_warnings() as located:
+                    warn_at_caller(str(notice.message), type(notice.message))
+                located[0].show()
         if error is not None:
             if gpu is not None:  # CUDA may be broken there, and the failed call may have left garbage
                 self.end()

@@ -19,6 +19,7 @@ import time
 from bdb import BdbQuit
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
+from dataclasses import replace
 from importlib import import_module
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -29,10 +30,11 @@ from ..io.plugins.files import remove_copies
 from ..io.plugins.recorder import recording
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..numerics.compile_clock import watch_compilation
+from ..warning_hooks import hold_warnings
 from .assigned_gpus import VISIBLE_DEVICES
 from .calls import Call
 from .processes import PRELOADED, UNGUARDED_SCRIPT, start_process
-from .tasks import Task
+from .tasks import Result, Task
 
 _DEFAULT_DEBUGGERS = ("", "ray.util.rpdb.set_trace")  # values of PYTHONBREAKPOINT that the user has not chosen
 _READY = "ready\n"  # what a worker writes to its crash pipe once it has started
@@ -235,8 +237,11 @@ def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
     if sys.breakpointhook is sys.__breakpointhook__ and os.environ.get("PYTHONBREAKPOINT", "") in _DEFAULT_DEBUGGERS:
         sys.breakpointhook = _refuse_breakpoint
     input_recording = recording() if _has_user_code(work, code) else nullcontext()
-    with _exit_on_timeout(work.limit, file), input_recording:
-        return work.execute(code)
+    with _exit_on_timeout(work.limit, file), input_recording, hold_warnings() as notices:
+        reply = work.execute(code)
+    if isinstance(reply, Result):  # the driver shows each warning once, for all workers
+        return replace(reply, held_warnings=tuple(notice.make_portable() for notice in notices))
+    return reply
 
 
 def _refuse_breakpoint(*arguments: object, **options: object) -> None:

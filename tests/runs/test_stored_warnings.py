@@ -1,5 +1,7 @@
 """A warning that casts doubt on a result is stored with its cell or trial, and appears wherever the result does."""
 
+import subprocess
+import sys
 import warnings
 from dataclasses import replace
 from pathlib import Path
@@ -10,7 +12,7 @@ import pytest
 from bandits import Experiment, agent, environment, index_policy, load, register_agent, run, runs, simulate
 from bandits.agents import UCB1
 from bandits.environments import Bernoulli
-from bandits.errors import AdviceWarning
+from bandits.errors import AdviceWarning, PlayError
 from bandits.io.store.run_folder import RunFolder
 from bandits.scheduler.settings import Settings
 from bandits.simulation.checking.overrides import list_unused_hooks
@@ -118,6 +120,84 @@ def test_warning_follows_its_trial(bandits, plugin):
     assert count_in_outputs(bandits, "run") == {(1, 1)}
 
 
+NOISY = """
+import warnings
+import numpy as np
+from bandits import register_agent
+
+class Unconverged(UserWarning):
+    def __init__(self, text, t):
+        super().__init__(f"{text}:{t}")
+
+@register_agent("mine")
+class Mine:
+    def __init__(self, n_arms, c=1):
+        self.c = c
+        warnings.warn(f"doubt of the plan {c}")
+
+    def act(self, t):
+        np.ones(2) / 0
+        np.ones(3) / 0
+        np.zeros(2) / 0
+        warnings.warn(f"doubt of round {np.arange(2) / t / self.c}")
+        warnings.warn(Unconverged("no convergence", t))
+        return 0
+
+    def update(self, arm, reward):
+        pass
+"""
+
+
+@pytest.mark.parametrize(
+    "options",
+    ["--pdb", *(pytest.param(f"--backend {name} --workers 2", marks=pytest.mark.slow) for name in ("pool", "ray"))],
+)
+def test_warning_of_one_place_is_shown_once(plugin, tmp_path, options):
+    plugin(NOISY)
+    words = [str(word) for word in (*STUDY, *options.split(), "--batch", 2) if word != "--quiet"]
+    done = subprocess.run(
+        [sys.executable, "-m", "bandits", "run", *words], cwd=tmp_path, capture_output=True, text=True, check=True
+    )
+
+    assert [done.stderr.count(text) for text in ("divide by zero", "invalid value", "no convergence")] == [2, 1, 1]
+    assert "warning: Mine: the engine reads" in done.stderr
+    assert "Warning:" not in done.stderr
+    assert count_doubts(done.stderr) == count_doubts(done.stdout) == (1, 1)
+    assert done.stdout.count("a NaN was computed at mine.py:19, in act") == 1
+    assert "divide by zero" not in done.stdout
+
+
+class EmptyMean:
+    def __init__(self, n_arms, *, invalid="warn"):
+        self.invalid = invalid
+
+    def select_arm(self):
+        with np.errstate(invalid=self.invalid):
+            return int(np.isnan(np.mean([np.inf, -np.inf])))
+
+    def update(self, arm, reward):
+        pass
+
+
+def test_nan_names_the_users_line_unless_it_is_intended_or_raised():
+    assert "a NaN was computed at test_stored_warnings.py:" in print_quietly(COINS, EmptyMean)
+    assert "NaN" not in print_quietly(COINS, agent(EmptyMean, invalid="ignore"))
+    with warnings.catch_warnings(action="error"), pytest.raises(PlayError, match="invalid value"):
+        simulate(COINS, EmptyMean, horizon=5)
+
+
+def test_constructors_warning_of_a_later_replication_is_shown_and_stored():
+    class Late(UCB1):
+        def __init__(self, problem, streams):
+            super().__init__(problem, streams)
+            if streams.first + streams.size > 30:
+                warnings.warn("doubt of the plan", stacklevel=1)
+
+    with pytest.warns(UserWarning, match="doubt") as caught:
+        assert count_doubts(str(simulate(COINS, Late, horizon=5, replications=40))) == (1, 0)
+    assert len(caught) == 1
+
+
 class Doubting(UCB1):
     def act(self, t, context=None):
         warnings.warn("doubt of round 1", stacklevel=1)
@@ -131,6 +211,10 @@ def test_run_from_python_prints_the_warning(play, tmp_path, capsys):
     study = Experiment(name="study", environments=[COINS], agents=[Doubting], horizon=9, replications=2)
     play(study, tmp_path / "run", settings=HERE)
     assert count_doubts(capsys.readouterr().err) == (0, 1)
+
+    record = RunFolder(tmp_path / "run").read_record()
+    assert [note.rpartition(": ")[2] for note in record.notes] == ["doubt of round 1", "advice on speed"]
+    assert record.list_advice() == record.notes[1:]
 
 
 @pytest.mark.parametrize("rule", [{"category": UserWarning}, {"module": __name__}, {"message": "doubt|advice"}])

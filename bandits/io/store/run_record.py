@@ -143,6 +143,7 @@ class RunRecord:
     resumed = _Entry[Sequence[ResumeEntry]]("resumed", ())
     data_description = _Entry[Sequence[str]]("data_description", ())  # paragraphs on what the trials have read
     notes = _Entry[Sequence[str]]("notes", ())
+    advice = _Entry[Sequence[str] | None]("advice", None)  # among the notes: see `list_advice`
     warnings = _Entry[dict[str, list[str]]]("warnings", {})  # by cell: see `bandits.doubts`
     differences = _Entry[Sequence[str]]("differences", ())  # between parts or nodes: see `list_differences`
 
@@ -196,6 +197,13 @@ class RunRecord:
         if changed := {key: texts for key, texts in joined.items() if texts != stored.get(key, [])}:
             self.warnings = stored | changed
         return bool(changed)
+
+    def list_advice(self) -> Sequence[str]:
+        """Return the notes that are neither stored warnings nor differences. Up to 0.13.0, only their texts tell."""
+        if self.advice is not None:
+            return self.advice
+        stored = tuple(text for texts in (self.list_differences(), *self.warnings.values()) for text in texts)
+        return [note for note in self.notes if not note.endswith(stored)]
 
     def list_differences(self) -> list[str]:
         """Return the warnings that parts or nodes have played other code or data, also those of earlier releases."""

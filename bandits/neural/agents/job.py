@@ -14,14 +14,14 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from ... import checks
+from ...doubts import collected_warnings
 from ...errors import PlayError
 from ...io.store.parts import read_table_metadata
-from ...scheduler.calls import collected_warnings
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
-from ...simulation.checking.repeated_warnings import skip_repeated_warnings
 from ...simulation.job import Progress, SimulationJob
 from ...simulation.playing.loop import MIN_LANES
+from ...warning_hooks import skip_repeated_warnings
 from ..devices import choose_device, configure_torch, describe, deterministic, torch_device
 from ..global_state import global_state_kept
 from ..replaced_settings import TorchSettings, list_replaced_settings, read_torch_settings
@@ -126,14 +126,13 @@ class TorchJob(SimulationJob):
 
     def run(self, first: int, count: int, progress: Progress = lambda share: None) -> Output:
         """Play replications ``first .. first + count - 1``. Return the rows, with the device, torch and batches."""
-        with collected_warnings() as warned:
+        with collected_warnings(lambda: self.label) as warned:
             rows = self.rows(first, count, progress)
         batches = [list(batch) for batch in self._batches(first, count)]
-        notes = [f"{self.label}: {line}" for line in warned]
-        facts = {**self._setup(), **self.kernels.as_metadata(), "batches": batches, "notes": notes}
+        facts = {**self._setup(), **self.kernels.as_metadata(), "batches": batches, "notes": []}
         if replaced := list_replaced_settings(self.driver_settings, self.device, self.kernels, built_in=self.built_in):
             facts["warnings"] = replaced
-        return Output(rows, facts=facts)
+        return Output(rows, facts=facts, warned=list(warned.values()))
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Play the batch that holds a replication again, and compare the rows with the log, to the bit.
