@@ -93,9 +93,9 @@ def measure(
 
 def _measured(play: Play, horizon: int) -> dict[str, Any]:
     """Play ever more replications until that takes long enough to tell the speed."""
-    play(2, horizon, 0, 1)  # compiles what needs compiling
     replications = 4
     while True:
+        play(replications, horizon, 0, 1)  # a package may compile further code for a larger run
         begun = _cpu_seconds()
         regrets = np.asarray(play(replications, horizon, 1, 1), dtype=float)
         replications, seconds = len(regrets), max(_cpu_seconds() - begun, 1e-3)  # a package may fill its last batch
