@@ -110,6 +110,8 @@ def find_row_names(
         BadParameter: A name repeats, or several columns may name the rows.
     """
     found = _find_candidates(headings, columns, parameter, holds)
+    if holds == "arms" and len(columns) and 0 not in found:
+        check_first_arm(parameter, headings[0], columns[0])
     if not found or len(found) == len(columns):
         return None
 
@@ -122,6 +124,14 @@ def find_row_names(
     if not is_index and counts_rows(sort_labels(names)):
         order.sort(key=lambda row: int(names[row]))
     return RowNames(list(found), order, to_distinct_labels(names[row] for row in order), is_index, headings[naming])
+
+
+def check_first_arm(table: str, heading: Any, cells: Any) -> None:
+    """Ask about a first column that would be an arm, but may be an index with repeats, as after ``concat``."""
+    words = normalise_heading(heading)
+    may_be_index = words == "id" or (ROW_NUMBER_NAME.fullmatch(words) and are_whole([*map(to_label, cells)]))
+    if may_be_index and applies(Behaviour.saved_indices_are_no_arms):
+        raise BadParameter(f"{table}: column '{heading}' may number the rows: remove it, or rename it if it is an arm")
 
 
 def warn_of_arms_in_rows(table: str, heading: Any) -> None:
@@ -273,13 +283,6 @@ def _read_names(heading: Any, cells: Any, parameter: str, *, is_leading: bool) -
         if faulty[0]:
             fault = f"several rows for '{faulty[0]:.40}'"
         raise BadParameter(f"{parameter} has {fault}: give each row a name of its own")
-    is_index = (
-        is_leading and not is_text and len(set(names)) > 2 and (words == "id" or ROW_NUMBER_NAME.fullmatch(words))
-    )
-    if is_index and applies(Behaviour.saved_indices_are_no_arms):
-        raise BadParameter(
-            f"{parameter}: column '{heading}' may number the rows: remove it, or rename it if it is data"
-        )
     return None
 
 

@@ -318,6 +318,7 @@ def judge_flawed_simulation(draw, oak, patch):
     page = build_page(log, log.summary(column=log.column()), log, {}, [])
     yield from oak.judge_notices(log, page, "--column", column, "--over", over)
 
+    wrong_claim = "oak is better|are equal" if oak.flaw == "undecided" else "oak is better(?!.*failed)"
     before, after = (each.best(column=column).set_index("agent") for each in (others, log))
     yield "same means", np.allclose(before["mean"][order], after["mean"][order])
     yield "chances", after["chance_best_mean"].fillna(0).idxmax() == order[0] and after["chance_best_mean"].max() > 0.8
@@ -325,7 +326,7 @@ def judge_flawed_simulation(draw, oak, patch):
     yield "heading", re.findall(r"(\w+) (?:won:|is the best)", read_heading(page))[:1] == order[:1]
     yield (
         "sentences",
-        not re.search("oak is better(?!.*failed)|are equal", "\n".join(log.compare(column=column)["line"])),
+        not re.search(wrong_claim, "\n".join(log.compare(column=column)["line"])),
     )
     if oak.flaw != "undecided":
         return

@@ -17,6 +17,7 @@ from ...errors import warn_at_caller
 from ...labels.frames import (
     Columns,
     RowNames,
+    check_first_arm,
     find_row_names,
     is_identifier_heading,
     warn_of_arms_in_rows,
@@ -131,6 +132,8 @@ def read_rows(file: str | os.PathLike[str], parameter: str, size: int | None = N
     is_index = names is None or names.is_index
     if parameter == "means" and (bandit := _read_one_bandit(table)):
         return bandit
+    if parameter == "means" and table.header:
+        check_first_arm(table.name, table.header[0], [row[0] for _, row in table.lines])
     if parameter == "means" and names:
         warn_of_arms_in_rows(table.name, names.heading)
     if parameter == "positions" and find_columns(table.header, "means"):  # one file has all that is known of the arms

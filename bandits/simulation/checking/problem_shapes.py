@@ -50,8 +50,7 @@ def guard_problem(problem: Problem, size: int, *, reads_context: bool) -> Proble
         plane = (context.n_features, k)
         check_shape("context.features", context.features, [(*plane, 1), (*plane, size), plane], BadParameter)
 
-    functions: dict[str, list[Shape]] = {
-        "absent": [(k, size), (k, 1), *([(k, n, size), (k, n, 1)] if problem.n_learners else [])],
+    functions: dict[str, list[Shape]] = {  # the loop checks ``absent`` for all agents
         "active_learners": [(n, size), (n, 1)],
         "arriving_learner": [(size,)],
         "adjacency_at": [(k, k, n, size)] if problem.context_per_learner else [(k, k, size), (k, k, 1)],

@@ -82,7 +82,7 @@ def test_edge_list_and_file_of_means_get_the_warning(tmp_path):
     edges = "source,target\n" + "".join(f"{k},{k % 5},{(k + 1 + k // 5) % 5}\n" for k in range(10))
     (tmp_path / "short.csv").write_text(edges)
     (tmp_path / "full.csv").write_text(f"id,{edges}")
-    (tmp_path / "means.csv").write_text("mean\nash,0.2\noak,0.7\nelm,0.4\n")
+    (tmp_path / "means.csv").write_text("mean,size\nash,0.2,3\noak,0.7,8\nelm,0.4,5\n")
 
     with pytest.warns(UserWarning, match="the first column is read without a heading"):
         coins = environment("bernoulli", means=str(tmp_path / "means.csv"))

@@ -88,7 +88,7 @@ def observe_one_place(reward, regret):
         ("gp_ucb", {"arm_values": np.ones((2, K))}, "arm_values has shape (2, 5), expected (5, n)"),
         ("ucb1", {"arm_groups": np.ones(4, int)}, "arm_groups has shape (4,), expected (5,)"),
         ("ucb1", {"budgets": 3.0}, "budgets has shape (), expected (D,)"),
-        ("ucb1", {"absent": lambda t: np.zeros((3, 1), bool)}, "absent(t) has shape (3, 1), expected (5, "),
+        ("ucb1", {"absent": lambda t: np.zeros((3, 1), bool)}, "got bool of shape (3, 1)"),
         ("cucb", {"n_places": 2, "looks": np.ones(1)}, "looks has shape (1,), expected (2,)"),
         ("cucb", {"n_places": 2, "prices": np.ones(2)}, "prices has shape (2,), expected (5,)"),
         ("cucb", {"n_places": 2, "lists": np.ones((4, 3), int)}, "lists has shape (4, 3), expected (S, 2)"),
