@@ -123,7 +123,7 @@ def test_out_of_memory_batch_is_halved_to_fit_gpu_share(plugin):
 
     on_gpu = TrialJob(cell, GPU, gpus=share).run(0, 16)
 
-    assert ["out of memory" in note for note in on_gpu.facts["notes"]] == [True, True]
+    assert ["out of memory" in note for note in on_gpu.list_notes()] == [True, True]
     assert [size for _, size in on_gpu.facts["batches"]] == [4] * 4  # 25 MiB hold 4 replications, but not 8
 
     on_cpu = TrialJob(cell, "cpu").run(0, 16)

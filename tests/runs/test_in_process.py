@@ -140,7 +140,7 @@ def test_progress_is_shown_only_on_a_terminal(monkeypatch, terminal):
     ("arguments", "message"),
     [
         ({"environment": Experiment(name="x", environments=COINS, agents=agent("ucb1"), horizon=9, replications=2)},
-         "'x' is an experiment: run it with bandits.runs.start"),
+         "'x' is an experiment: run it with bandits.run\\("),
         ({"environment": COINS, "agent": agent("ucb1")}, "horizon is required"),
         ({"environment": None, "horizon": 9}, r"environments must be declared with environment\(...\), got None"),
         ({"environment": COINS, "agent": agent("ucb1"), "horizon": 9, "checkpoints": None}, "checkpoints must be a"),

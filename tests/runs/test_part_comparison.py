@@ -213,3 +213,14 @@ def test_warning_stays_until_an_update_replaces_the_cell(play, merge, bandits, m
     assert "$GAP differs" in before.out
     assert "1 stale" in updated.err
     assert "$GAP" not in after.out + after.err
+
+
+def test_parts_of_two_releases_get_a_warning(play, merge):
+    play("0.5")
+    play("0.5")
+    record = RunFolder("part1").read_record()
+    record.versions = {**record.versions, "bandits": "0.12.0"}
+    RunFolder("part1").write_record(record)
+
+    (warning,) = merge()
+    assert "bandits differs between part1 and part2" in warning

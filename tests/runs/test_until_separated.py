@@ -72,7 +72,7 @@ def test_run_continues_with_the_next_look_after_the_limit_is_raised(reference_ru
 
     assert read_design(tmp_path / "r")["looks"] == [200, 400]
     assert "open" in read_states(tmp_path / "r").values()
-    assert load(tmp_path / "r").best()["chance_best_mean"].max() < 0.9, "a single t test would say 97 %"
+    assert load(tmp_path / "r").best()["chance_best_mean"].max() == 0.9, "a single t test would say 97 %"
 
     continue_until_separated(tmp_path / "r", 10_000, settings=SERIAL)
     assert read_design(tmp_path / "r")["looks"] == read_design(reference_run.place)["looks"]

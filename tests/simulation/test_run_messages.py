@@ -63,7 +63,7 @@ def test_warning_of_a_round_comes_once_and_points_at_the_caller():
 def test_only_the_notes_of_an_agent_name_the_agent():
     cells = declare(OutOfRange, ["uniform", Complains]).cells()
 
-    notes = {note for cell in cells for note in SimulationJob(cell).run(0, 2).facts["notes"]}
+    notes = {note for cell in cells for note in SimulationJob(cell).run(0, 2).list_notes()}
 
     assert sorted(note.partition(":")[0] for note in notes) == ["complains on out_of_range", "out_of_range"]
 

@@ -5,6 +5,7 @@ import pytest
 from bandits import agent, environment, simulate
 from bandits.cli.export import as_latex
 from bandits.text.labels import shorten_labels, shorten_paths
+from bandits.text.markdown import markdown_text
 
 
 def test_title_of_nested_sweep_names_parameter_without_path():
@@ -42,3 +43,9 @@ def test_latex_export_warns_of_replaced_letters(export):
 
     with pytest.warns(UserWarning, match=r"writes 'ж' as U\+0436 and 'ễ' as e: choose other labels"):
         export(log)
+
+
+def test_formula_in_markdown_is_text_unless_math_is_asked_for():
+    assert markdown_text(r"$\epsilon$-greedy*") == r"\$\\epsilon\$-greedy\*"
+    assert markdown_text(r"$\epsilon_{t}$-greedy* for $5", math=True) == r"$\epsilon_{t}$-greedy\* for \$5"
+    assert markdown_text(r"$|S|$", math=True) == r"$\vert{}S\vert{}$"

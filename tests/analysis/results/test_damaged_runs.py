@@ -116,7 +116,8 @@ def test_empty_run_suggests_resume_and_gives_empty_tables(run_copy, bandits):
     assert all(fact in shown.err for fact in ("no replication", "bandits resume"))
 
     compared = bandits("compare", run_copy)
-    assert (compared.code, compared.err.count("\n")) == (2, 1)
+    assert (compared.code, compared.err.count("\n")) == (2, 2)
+    assert compared.err.startswith("Unfinished: all agents")
     assert "no replication is finished yet" in compared.err
 
     log = load(run_copy)
@@ -155,7 +156,8 @@ def test_compare_is_refused_if_all_other_agents_failed(plugin, bandits):
     compared = bandits("compare", "r")
     assert compared.code == 2
     assert "finished replications" in compared.err
-    assert compared.err.count("\n") == 1
+    assert compared.err.startswith("Failed: breaks on")
+    assert compared.err.count("\n") == 2
 
 
 def test_runs_of_another_schema_are_named(run_copy, study):

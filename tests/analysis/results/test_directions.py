@@ -29,6 +29,7 @@ def test_search_ranking_follows_the_declared_direction():
 def test_variant_that_diverged_to_infinity_ranks_last(monkeypatch):
     monkeypatch.setattr(claims, "find_primary_metric", lambda log, variants: ("psnr", "larger"))
     log = SimpleNamespace(metrics=lambda facts: ["psnr"], variant_values=lambda variant, metric: variant)
+    log.has_failed = lambda variant: False
     variants = [SimpleNamespace(first=None, values=np.array([mean])) for mean in (math.inf, 1.0, 2.0)]
 
     assert [variant.values[0] for variant in claims.sort_best_first(log, variants)] == [2.0, 1.0, math.inf]

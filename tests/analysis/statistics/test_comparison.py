@@ -365,8 +365,16 @@ def test_probability_of_best_is_capped_by_p_values():
 
     assert cap_by_p_values(chances, np.array([1e-4, 0.0, 0.03])) == pytest.approx(chances)
     assert cap_by_p_values(chances, np.array([1e-4, 0.0, 0.06])) == pytest.approx([0.01, 0.9, 0.09])
-    assert cap_by_p_values(chances, np.array([0.5, 0.0, 0.06])) == pytest.approx([0.24, 0.75, 0.01])
+    assert cap_by_p_values(chances, np.array([0.5, 0.0, 0.06])) == pytest.approx([0.09, 0.9, 0.01])
     assert cap_by_p_values(np.ones(1), np.zeros(1)) == 1
+
+
+def test_small_sample_keeps_its_own_tails():
+    """Three values beside a known mean: the chance is that of Student's t with two degrees of freedom."""
+    small = np.resize([1.0, -1.0], 100) * np.sqrt(99) + 2.5  # the standard error is 1
+    chances = chance_of_least_mean(np.column_stack([small, np.zeros(100)]), sizes=np.array([3, 100]))
+
+    assert chances[0] == pytest.approx(stats.t.sf(2.5, 2), abs=0.01)
 
 
 def test_log_slopes_match_polyfit_per_replication_and_on_average(rng):

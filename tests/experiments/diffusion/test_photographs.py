@@ -141,7 +141,7 @@ def test_batch_that_does_not_fit_is_halved(pipeline, monkeypatch):
 
     output = TrialJob(cell).run(0, 4)
 
-    (note,) = output.facts["notes"]
+    (note,) = output.list_notes()
     assert cell.label in note
     assert "out of memory with 2" in note
     assert output.rows.equals(expected.rows)

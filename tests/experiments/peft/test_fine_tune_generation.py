@@ -3,6 +3,7 @@
 import copy
 import json
 import math
+import shutil
 import warnings
 from contextlib import nullcontext
 from unittest.mock import Mock
@@ -226,7 +227,8 @@ def test_each_test_file_is_scored_and_kept_in_its_order(declare):
 def test_pin_keeps_the_former_scores_and_only_generating_trials_have_new_keys(declare, tmp_path):
     rows = [{"prompt": prompt, "completion": "", "answer": "17.999999999999996"} for prompt in PROMPTS[36:]]
     (tmp_path / "test_b.json").write_text(json.dumps(rows))
-    spec = declare(method="full", steps=50, lr=0.03, text=[*declare().given["text"][:2], str(tmp_path / "test_b.json")])
+    files = [shutil.copy(file, tmp_path) for file in declare().given["text"][:2]]
+    spec = declare(method="full", steps=50, lr=0.03, text=[*files, str(tmp_path / "test_b.json")])
     today, pinned = play(spec)[0], play(spec.pin("0.13.0"))[0]
 
     assert (today["number_match@b"], pinned["number_match@b"]) == (1, 0)

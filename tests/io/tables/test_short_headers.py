@@ -82,10 +82,11 @@ def test_edge_list_and_file_of_means_get_the_warning(tmp_path):
     edges = "source,target\n" + "".join(f"{k},{k % 5},{(k + 1 + k // 5) % 5}\n" for k in range(10))
     (tmp_path / "short.csv").write_text(edges)
     (tmp_path / "full.csv").write_text(f"id,{edges}")
-    (tmp_path / "means.csv").write_text("mean,size\nash,0.2,3\noak,0.7,8\nelm,0.4,5\n")
+    (tmp_path / "means.csv").write_text("mean\nash,0.2\noak,0.7\nelm,0.4\n")
 
     with pytest.warns(UserWarning, match="the first column is read without a heading"):
-        coins = environment("bernoulli", means=str(tmp_path / "means.csv"))
+        environment("bernoulli_side_observations", means=str(tmp_path / "means.csv"), graph="cycle")
+    coins = environment("bernoulli", means=[0.2, 0.7])
     with pytest.warns(UserWarning, match="the last column is read without a heading"):
         environment("multi_agent", of=coins, network=str(tmp_path / "short.csv"), weights="ignore")
     team = environment("multi_agent", of=coins, network=str(tmp_path / "full.csv"), weights="ignore")

@@ -149,7 +149,7 @@ def test_global_generators_are_seeded_per_replication_and_restored(plugin):
 
     assert torch.equal(torch.get_rng_state(), before[0])
     assert (np.random.get_state()[1].tolist(), random.getstate()) == before[1:]
-    assert whole.facts["notes"] == []
+    assert whole.list_notes() == []
 
     values = whole.rows.to_pandas().pivot(index="replication", columns="metric", values="value")
     assert values.nunique().to_dict() == {"torch": 4, "numpy": 4, "python": 4, "model": 1}
@@ -168,9 +168,9 @@ def test_unseeded_generator_is_reported_once(plugin, monkeypatch):
 
     output = job.run(0, 2)
 
-    (note,) = output.facts["notes"]
+    (note,) = output.list_notes()
     assert all(fact in note for fact in ("unseeded", "another numpy,", "bandits verify", "batch.noise"))
-    assert job.run(2, 2).facts["notes"] == [], "once is enough"
+    assert job.run(2, 2).list_notes() == [], "once is enough"
 
 
 def test_killed_trial_resumes_from_checkpoint_bit_for_bit(learner, tmp_path, monkeypatch):
@@ -238,7 +238,7 @@ def test_unused_models_are_evicted_before_batch_is_halved(plugin):
     for parameters in ({"model": "a"}, {"model": "b"}, {"model": "b", "hiccup": True}):
         output = TrialJob(TrialCell(trial("large", **parameters), 1, 8)).run(0, 8)
         assert output.facts["batches"] == [[0, 4], [4, 4]], parameters
-        assert output.facts["notes"] == []
+        assert output.list_notes() == []
 
 
 def test_full_disk_skips_checkpoint_and_training_continues(learner, monkeypatch):
@@ -247,7 +247,7 @@ def test_full_disk_skips_checkpoint_and_training_continues(learner, monkeypatch)
 
     monkeypatch.setattr(checkpoints, "write_whole", raise_quota_error)
 
-    assert any("no checkpoint was written" in note for note in learner.run(0, 1).facts["notes"])
+    assert any("no checkpoint was written" in note for note in learner.run(0, 1).list_notes())
 
 
 def test_unloadable_checkpoint_state_is_rejected_at_save(learner):
@@ -268,7 +268,7 @@ def test_listeners_receive_every_metric_once_and_cannot_stop_run(learner, plugin
     logged = sorted(f"learner {r.replication} {r.step} {r.metric} {r.value:.3f}" for r in rows)
     assert sorted((tmp_path / "recorder.txt").read_text().splitlines()) == logged
 
-    (note,) = output.facts["notes"]
+    (note,) = output.list_notes()
     assert "'failing'" in note
     assert "ConnectionError: no server" in note
 
@@ -281,7 +281,7 @@ def test_trial_warning_becomes_single_note(plugin):
     job = TrialJob(TrialCell(trial("warner"), seed=3, replications=4))
 
     with pytest.warns(DeprecationWarning, match="old"):
-        assert job.run(0, 4).facts["notes"] == ["warner: the loss is large"]
+        assert job.run(0, 4).list_notes() == ["warner: the loss is large"]
 
 
 def test_trial_can_request_several_whole_gpus(monkeypatch):

@@ -132,7 +132,7 @@ def test_replications_start_from_same_cached_weights(plugin):
     forget_models()
 
     assert len(set(output.rows["value"].to_pylist())) == 1
-    assert output.facts["notes"] == []
+    assert output.list_notes() == []
 
 
 def test_failed_batch_leaves_model_restored(cache):

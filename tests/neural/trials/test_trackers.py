@@ -94,7 +94,7 @@ def test_failing_listener_is_ended_and_other_listeners_continue(tracker_events):
         def end(self, status):
             ended.append(status)
 
-    (note,) = make_job("dice").run(0, 3).facts["notes"]
+    (note,) = make_job("dice").run(0, 3).list_notes()
 
     assert "'offline'" in note
     assert "no server" in note

@@ -222,7 +222,7 @@ def test_nondeterministic_operation_repeats_only_first_configuration(late_median
     job, attempts = late_median
 
     for lr in (0.1, 0.2, 0.3):
-        notes = replace(job, cell=TrialCell(trial("own", lr=lr), 1, 1)).run(0, 1).facts["notes"]
+        notes = replace(job, cell=TrialCell(trial("own", lr=lr), 1, 1)).run(0, 1).list_notes()
         assert any("median_cuda does not have a deterministic" in note for note in notes)
 
     assert attempts == [0.1, 0.1, 0.2, 0.3]
@@ -235,7 +235,7 @@ def test_nondeterministic_operation_fails_in_strict_mode_and_passes_in_off_mode(
         replace(job, kernels=Kernels("strict")).run(0, 1)
 
     output = replace(job, kernels=Kernels("off")).run(0, 1)
-    assert output.facts["notes"] == []
+    assert output.list_notes() == []
     assert len(attempts) == 2
     assert job.replay(encode_as_part(output), 0).tolerance == 1e-5
 
