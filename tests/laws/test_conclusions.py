@@ -301,7 +301,7 @@ def judge_flawed_simulation(draw, oak, patch):
         cost = draw_uneven_costs(rank, int(job.cell.environment.label[-1]), numbers, oak.starts_easy)
         columns = {"regret": cost, "reward": -cost, "score": -cost if draw.goal == "max" else cost}
         if column in ("wrong", "samples"):
-            columns |= {"answer": 0 * numbers, "wrong": 1 * (numbers // 2 % 7 <= rank), "samples": cost.round()}
+            columns |= {"answer": 0 * numbers, "wrong": 1 * (numbers // 2 % 7 <= rank), "samples": cost}
             columns["wrong"] *= (numbers >= FEW) | (rank == 9)
         if rank == oak.rank and oak.flaw == "undecided":
             columns |= {"answer": 0 * numbers - 1, "wrong": 0 * numbers, "samples": 0 * cost + HORIZON}

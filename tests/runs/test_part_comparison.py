@@ -218,9 +218,10 @@ def test_warning_stays_until_an_update_replaces_the_cell(play, merge, bandits, m
 def test_parts_of_two_releases_get_a_warning(play, merge):
     play("0.5")
     play("0.5")
-    record = RunFolder("part1").read_record()
+    folder = RunFolder("part1")
+    record = folder.read_record()
     record.versions = {**record.versions, "bandits": "0.12.0"}
-    RunFolder("part1").write_record(record)
+    folder.write_record(record)
 
     (warning,) = merge()
     assert "bandits differs between part1 and part2" in warning

@@ -112,7 +112,7 @@ def _describe_missing_replications(subjects: Sequence[_Subject], log: Records | 
 
     incomplete = [subject for subject in subjects if subject.n_finished < subject.n_declared]
     if failed := [subject for subject in incomplete if subject.failure]:
-        yield f"Failed: {describe(failed)}. The first task failed in {failed[0].failure.rstrip('.')}."
+        yield f"Failed: {describe(failed)}. First cause: {failed[0].failure.rstrip('.')}."
     if unfinished := [subject for subject in incomplete if not subject.failure]:
         is_part = any(folder.read_record().status == "part" for folder in log.folders)
         remedy = "'bandits merge' joins the parts" if is_part else "'bandits resume' plays the rest"
