@@ -9,7 +9,7 @@ import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from itertools import dropwhile, takewhile
+from itertools import dropwhile, takewhile, tee
 from typing import Any, NamedTuple
 
 from .errors import AdviceWarning, find_user_frame, get_package, location_in
@@ -46,9 +46,9 @@ class Notice(NamedTuple):
         """Describe the warning that is being shown."""
         warning = category(message) if isinstance(message, str) else message
         if _MARK not in vars(warning):
-            stack = [frame for frame, _ in traceback.walk_stack(sys._getframe(1).f_back)]
+            frames = (frame for frame, _ in traceback.walk_stack(sys._getframe(1).f_back))
+            stack, callers = tee(dropwhile(lambda frame: frame.f_globals.get("__name__") in _PASSING_MODULES, frames))
             modules = (frame.f_globals.get("__name__") for frame in stack if frame.f_code.co_filename == filename)
-            callers = dropwhile(lambda frame: frame.f_globals.get("__name__") in _PASSING_MODULES, stack)
             user = find_user_frame([*takewhile(lambda frame: get_package(frame) != "bandits", callers)][::-1])
             user_line = location_in(user.f_code.co_filename, user.f_lineno, user.f_code.co_name) if user else ""
             vars(warning)[_MARK] = str(next(modules, filename)), user_line
@@ -62,11 +62,8 @@ class Notice(NamedTuple):
     def make_portable(self) -> Notice:
         """Return a copy that any process can unpickle."""
         category = type(self.message)
-        base = next(
-            cls
-            for cls in category.__mro__
-            if issubclass(cls, Warning) and cls.__module__ in ("builtins", AdviceWarning.__module__)
-        )
+        known = (cls for cls in category.__mro__ if cls.__module__ in ("builtins", AdviceWarning.__module__))
+        base = next(cls for cls in known if issubclass(cls, Warning))
         copy = (LibraryWarning if base is UserWarning and base is not category else base)(str(self.message))
         vars(copy)[_MARK] = self.module, self.user_line
         return self._replace(message=copy)
@@ -105,12 +102,14 @@ def intercept_warnings(should_show: Callable[[Notice], bool]) -> Iterator[None]:
 
 
 @contextmanager
-def hold_warnings() -> Iterator[list[Notice]]:
-    """Yield the list of the warnings that the block would show, each once. Nothing is shown."""
+def hold_warnings(category: type[Warning] = Warning) -> Iterator[list[Notice]]:
+    """Yield the list of the warnings of a category that the block would show, each once. These are not shown."""
     notices: list[Notice] = []
     is_new = _make_repeat_filter()
 
     def hold(notice: Notice) -> bool:
+        if not isinstance(notice.message, category):
+            return True
         if is_new(notice):
             notices.append(notice)
         return False

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import cache, partial, reduce
+from functools import cache, partial
 from itertools import combinations
 from typing import TYPE_CHECKING
 
@@ -233,20 +233,19 @@ def best(log: Records, at: int | None = None, column: str | None = None, *, goal
 def _compute_chances(log: Records, cells: list[CellInfo], column: str, t: int, sign: float) -> FloatArray:
     """Return the probability that each cell has the best mean, (A,), from all units of each cell."""
     samples = [log.evidence(cell, column, t) for cell in cells]
-    units = reduce(np.union1d, (numbers for numbers, _ in samples))
-    sizes = np.array([len(numbers) for numbers, _ in samples])
     if min(len(_read_units(log, cell, column, t)[0]) for cell in cells) < 2:
         return np.full(len(cells), NAN)
-    if (sizes == len(units)).all():
+    if all(np.array_equal(numbers, samples[0][0]) for numbers, _ in samples):
         margins = Margins.stack([log.margins(cell, column, t) for cell in cells])
         return chance_of_least_mean(sign * margins.values, margins.fold_noise())
 
     # A full table, whose columns keep the means and standard errors of the samples, and are paired where these are
+    units = np.unique(np.concatenate([numbers for numbers, _ in samples]))
     table = np.tile([values.mean() for _, values in samples], (len(units), 1))
     for j, (numbers, values) in enumerate(samples):
         scale = math.sqrt(math.comb(len(units), 2) / math.comb(len(values), 2))
         table[np.searchsorted(units, numbers), j] += scale * (values - values.mean())
-    return chance_of_least_mean(sign * table, sizes=sizes)
+    return chance_of_least_mean(sign * table, sizes=np.array([len(numbers) for numbers, _ in samples]))
 
 
 def _compute_p_values(
@@ -325,9 +324,8 @@ def verdicts(log: Records) -> pd.DataFrame | None:
         undecided = [describe_undecided(log, cell, tested.metric) for cell in (first, second)]
         if undecided[0] or (undecided[1] and verdict.state != "separated"):
             row["state"] = "open"
-        line = verdict_line(
-            row | {"undecided": undecided}, tested.metric, design["margin"], judged=tested.goal is not None
-        )
+        is_judged = tested.goal is not None
+        line = verdict_line(row | {"undecided": undecided}, tested.metric, design["margin"], judged=is_judged)
         if row["state"] == "separated":
             line += _describe_worse_answers(log, first, second, tested.metric, first.horizon, design["alpha"])
         rows.append(row | {"line": line})

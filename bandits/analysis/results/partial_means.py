@@ -68,11 +68,9 @@ def select_ranked_cells(
         return test_lead(cell).difference > 0
 
     def is_ranked(cell: CellInfo) -> bool:
-        is_behind = costs[cell.key] > costs[leader.key]
-        if cell.key in partial:
-            return bool(
-                is_behind and partial[cell.key] == describe_undecided(log, cell, column, at)
-            )  # a bound can lose
+        is_behind = bool(costs[cell.key] > costs[leader.key])
+        if cell.key in partial:  # a lower bound can lose
+            return is_behind and partial[cell.key] == describe_undecided(log, cell, column, at)
         if sizes[cell.key] == sizes[leader.key]:
             return True
         # A small sample may be ahead only because its replications are easy for every agent.

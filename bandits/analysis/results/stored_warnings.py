@@ -72,24 +72,19 @@ def _list_subjects(log: Records | TrialRecords) -> Iterator[_Subject]:
             record = records[trial.run]
             texts = [*(trial.warnings or ()), *record.warnings.get(trial.key, ())]
             n = _count_finished(log.folders, trial.key)
-            is_done = record.is_search and trial.key not in causes  # a search chooses each trial's replications
+            failure = causes.get(trial.key, "")
+            n_declared = n if record.is_search and not failure else trial.replications  # a search stops some trials
             task = trial.asked if trial.kind == "trial" and not record.is_search else trial.key
-            yield _Subject(
-                trial.trial, "", task, texts, n, n if is_done else trial.replications, causes.get(trial.key, "")
-            )
+            yield _Subject(trial.trial, "", task, texts, n, n_declared, failure)
         return
 
     for cell in expand_instances(log.cells):
         keys = [source.cell for source in cell.sources]
-        texts = [
-            *cell.warnings,
-            *(text for run in records.values() for key in keys for text in run.warnings.get(key, ())),
-        ]
+        texts = [text for run in records.values() for key in keys for text in run.warnings.get(key, ())]
         n = sum(_count_finished(log.folders, key) for key in keys) if log.folders else cell.replications
         failure = next((causes[key] for key in keys if key in causes), "")
-        yield _Subject(
-            cell.agent, cell.environment, (cell.environment, cell.horizon), texts, n, cell.replications, failure
-        )
+        setting = cell.environment, cell.horizon
+        yield _Subject(cell.agent, cell.environment, setting, [*cell.warnings, *texts], n, cell.replications, failure)
 
 
 def _count_finished(folders: Sequence[RunFolder], key: str) -> int:
@@ -117,6 +112,10 @@ def _describe_missing_replications(subjects: Sequence[_Subject], log: Records | 
         is_part = any(folder.read_record().status == "part" for folder in log.folders)
         remedy = "'bandits merge' joins the parts" if is_part else "'bandits resume' plays the rest"
         yield f"Unfinished: {describe(unfinished)}. {remedy}."
+
+    for folder in log.folders if not isinstance(log, Records) else ():
+        if (record := folder.read_record()).is_search and record.status in ("running", "interrupted"):
+            yield f"Unfinished: the search in {folder.place}. Its winner is only the best trial so far."
 
     tasks = group_by(subjects, lambda subject: subject.task)
     most = {task: max(subject.n_declared for subject in group) for task, group in tasks.items()}

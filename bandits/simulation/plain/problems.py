@@ -83,27 +83,28 @@ class InfoFunction:
     Args:
         function: The user's function, or callable object.
         has_lanes: Says whether a result has that axis, given the result and the call's arguments.
-        lane: The lane of such a result that the caller gets; None for the whole result.
+        selections: Functions that cut the caller's part out of such a result, one after another.
     """
 
-    def __init__(self, function: Any, has_lanes: Callable[..., bool], lane: int | None = None) -> None:
+    def __init__(self, function: Any, has_lanes: Callable[..., bool], *selections: Callable[[Any], Any]) -> None:
         self.__wrapped__ = function
         self.__has_lanes = has_lanes
-        self.__lane = lane
+        self.__selections = selections
 
     def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
         """Call the function."""
         values = self.__wrapped__(*arguments, **keywords)
-        if self.__lane is None or not self.__has_lanes(values, arguments, keywords):
-            return values
-        return _copy_lane(values, self.__lane)
+        if self.__selections and self.__has_lanes(values, arguments, keywords):
+            for select in self.__selections:
+                values = select(values)
+        return values
 
     def __getattr__(self, name: str) -> Any:
         return getattr(object.__getattribute__(self, "__wrapped__"), name)
 
-    def narrow_to_lane(self, lane: int) -> InfoFunction:
-        """Return the function of one replication."""
-        return InfoFunction(self.__wrapped__, self.__has_lanes, lane)
+    def add_selection(self, select: Callable[[Any], Any]) -> InfoFunction:
+        """Return the function of a further layer, such as that of one replication."""
+        return InfoFunction(self.__wrapped__, self.__has_lanes, *self.__selections, select)
 
 
 def join_info(reference: Problem, problems: Sequence[Problem], collect: Callable[[str, int], Any]) -> dict[str, Any]:
@@ -159,7 +160,7 @@ def _narrow_to_lane(problem: Problem, lane: int) -> Problem:
     info = problem.info or {}
     for name, value in info.items():
         if isinstance(value, InfoFunction):
-            changes.setdefault("info", dict(info))[name] = value.narrow_to_lane(lane)
+            changes.setdefault("info", dict(info))[name] = value.add_selection(partial(_copy_lane, lane=lane))
         elif callable(value):
             own = cut(value(1), [lane])[0] if isinstance(value, _OwnValues) else partial(_select_lane, value, lane)
             changes.setdefault("info", dict(info))[name] = own

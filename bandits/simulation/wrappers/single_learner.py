@@ -18,6 +18,7 @@ from ...problem import Population, SparseFeedback
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Feedback, Problem
 from ..lanes import has_learner_axis, list_batched_extras
+from ..plain.problems import InfoFunction
 
 _SEED_STEP = 0x9E3779B97F4A7C15  # 2^64 / golden ratio, as in Philox's key schedule: far from any seed that users choose
 _PER_LEARNER = (
@@ -87,7 +88,9 @@ def narrow_problem(problem: Problem, lanes: LaneSelection) -> Problem:
     if problem.info is not None:
         changes["info"] = dict(problem.info)
         for name, value in problem.info.items():
-            if callable(value):
+            if isinstance(value, InfoFunction) and problem.all_learners_play and not problem.context_per_learner:
+                changes["info"][name] = value.add_selection(partial(lanes.select, has_learners=False))
+            elif callable(value):
                 changes["info"][name] = partial(_select_info, value, problem.context_per_learner, lanes)
 
     context = problem.context

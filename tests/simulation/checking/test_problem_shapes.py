@@ -148,3 +148,12 @@ class Trader:
 @pytest.mark.parametrize("replications", [2, 3, K])
 def test_function_of_info_loses_only_an_axis_of_replications(replications):
     assert play(Market, Trader, replications) == pytest.approx(20 * (replications - 1) / replications)
+
+
+def test_independent_copies_get_the_same_values_of_info():
+    class Fair(Market):
+        def __init__(self, streams):
+            super().__init__(streams)
+            self.problem = self.problem.replace(n_learners=3)
+
+    assert play(Fair, Trader, K) == 3 * play(Market, Trader, K)

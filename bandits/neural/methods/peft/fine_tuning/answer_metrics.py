@@ -32,9 +32,8 @@ def match_numbers(answers: Sequence[str], references: Sequence[str], *, exact: b
     """Return the share of answers whose last number equals the reference's. A text without a number matches nothing."""
     pairs = zip(map(find_last_number, answers), map(find_last_number, references), strict=True)
     numbers = [(found, expected) for found, expected in pairs if found is not None and expected is not None]
-    return sum(found == expected or (not exact and _is_rounded(found, expected)) for found, expected in numbers) / len(
-        answers
-    )
+    n_right = sum(found == expected or (not exact and _is_rounded(found, expected)) for found, expected in numbers)
+    return n_right / len(answers)
 
 
 def _is_rounded(found: Decimal, expected: Decimal) -> bool:
