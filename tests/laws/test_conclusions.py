@@ -322,7 +322,9 @@ def judge_flawed_simulation(draw, oak, patch):
     before, after = (each.best(column=column).set_index("agent") for each in (others, log))
     yield "same means", np.allclose(before["mean"][order], after["mean"][order])
     yield "chances", after["chance_best_mean"].fillna(0).idxmax() == order[0] and after["chance_best_mean"].max() > 0.8
-    yield "bold", re.findall(r"(?m)^\| (\w+) \| \*\*", log.table(column=column).to_markdown()) == order[:1]
+    bold = re.findall(r"(?m)^\| (\w+) \| \*\*", log.table(column=column).to_markdown())
+    may_tie = column == "wrong" and oak.n_finished == FEW and oak.flaw != "failed"  # five errors give only p = 1 / 16
+    yield "bold", bold == order[:1] or (may_tie and bold == [order[0], "oak"])
     yield "heading", re.findall(r"(\w+) (?:won:|is the best)", read_heading(page))[:1] == order[:1]
     yield (
         "sentences",
