@@ -12,7 +12,7 @@ from contextvars import ContextVar
 from itertools import dropwhile, takewhile, tee
 from typing import Any, NamedTuple
 
-from .errors import AdviceWarning, find_user_frame, get_package, location_in
+from .errors import AdviceWarning, find_user_frame, get_package, location_in, warn_at_caller
 
 _PASSING_MODULES = ("warnings", "_py_warnings", __name__)  # lie between the cause of a warning and its handler
 _MARK = "bandits notice"  # the attribute in which a warning keeps its origin, for outer handlers and the driver
@@ -74,11 +74,16 @@ class Notice(NamedTuple):
 
     def show(self) -> None:
         """Show a warning that was held back, unless a filter ignores it. It is too late to raise the warning."""
+        notice = self
+        if isinstance(self.message, UserWarning) and not self.user_line:  # it points at the code that began a worker
+            with warnings.catch_warnings(action="always"), hold_warnings() as at_caller:
+                warn_at_caller(str(self.message), type(self.message))
+            (notice,) = at_caller
         try:
-            self.warn()
+            notice.warn()
         except Warning:
             with suppress(Warning):
-                warnings.showwarning(self.message, type(self.message), self.filename, self.lineno)
+                warnings.showwarning(notice.message, type(notice.message), notice.filename, notice.lineno)
 
 
 @contextmanager

@@ -10,9 +10,8 @@ import warnings
 from collections.abc import Callable
 from typing import Any
 
-from ..errors import AdviceWarning, AssumptionWarning, PlayError, warn_at_caller
+from ..errors import AdviceWarning, AssumptionWarning, PlayError
 from ..io.plugins.user_code import NOTHING, UserCode, user_code
-from ..warning_hooks import hold_warnings
 from .calls import Call
 from .gpus import list_gpu_slots
 from .jobs import Job
@@ -91,12 +90,8 @@ class IsolatedCall:
         for notice in notices:
             if type(notice.message) in (UserWarning, AdviceWarning, AssumptionWarning):
                 warnings.warn(notice.message, stacklevel=3)
-            elif notice.user_line:
+            else:
                 notice.show()
-            else:  # the warning points at the worker's caller, which is no line of the user's
-                with warnings.catch_warnings(action="always"), hold_warnings() as located:
-                    warn_at_caller(str(notice.message), type(notice.message))
-                located[0].show()
         if error is not None:
             if gpu is not None:  # CUDA may be broken there, and the failed call may have left garbage
                 self.end()
