@@ -163,6 +163,7 @@ def test_only_the_record_indexes_run_json():
     paths = [path for top in ("bandits", "experiments") for path in ROOT.glob(f"{top}/**/*.py")]
     sources = {path.relative_to(ROOT).as_posix(): path.read_text(encoding="utf-8") for path in paths}
     del sources["bandits/io/store/run_record.py"]
+    del sources["bandits/scheduler/jobs.py"]  # the facts of an Output are a part's metadata, and also have "notes"
     mention = re.compile(r"run\.json|RunRecord|\.read_record|reopen|\.facts\(")
 
     found = {name: find_untyped_lines(text) for name, text in sources.items() if mention.search(text)}
