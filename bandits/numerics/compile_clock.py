@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import cache
 from typing import Any
 
@@ -39,8 +39,13 @@ class Stopwatch:
 def exclude_compilation(clock: Clock) -> Iterator[Clock]:
     """Yield a clock that leaves out the time in which this thread compiles kernels, or loads them from disk."""
     in_numba = Stopwatch(clock)
-    with _watch_event("numba:compiler_lock", in_numba.switch):
+    with watch_numba(in_numba.switch):
         yield lambda: clock() - in_numba.seconds
+
+
+def watch_numba(watcher: Watcher) -> AbstractContextManager[None]:
+    """Call a watcher before and after this thread compiles kernels, or loads them from disk."""
+    return _watch_event("numba:compiler_lock", watcher)
 
 
 @contextmanager

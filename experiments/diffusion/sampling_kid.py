@@ -11,6 +11,7 @@ from bandits.errors import in_one_line
 from bandits.neural.errors import AdapterError
 from bandits.neural.picture_metrics import load_feature_extractor, to_rgb_bytes
 from bandits.numerics.arrays import FloatArray
+from bandits.scheduler.play_clock import pause_play_clock
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -31,12 +32,14 @@ def try_judge(judge: str, side: int) -> None:
         raise AdapterError(f"the judge '{judge}' fails with {in_one_line(error, 200)}: try {JUDGE}") from error
 
 
+@pause_play_clock()
 def extract_features(judge: str, images: Tensor, device: str) -> FloatArray:
     """Return the features (n, d) of images (n, C, H, W) in [-1, 1], computed on a device."""
     return _load_judge(judge)(to_rgb_bytes(images), device)
 
 
 @lru_cache(1)
+@pause_play_clock()
 def open_real_images(location: str, digest: str) -> Pictures:
     """Open the images once for each digest. Listing 50,000 files can take longer than a replication."""
     from bandits.neural.methods.diffusion.models.own_images import open_images

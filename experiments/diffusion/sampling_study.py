@@ -12,7 +12,7 @@ _BUDGETS = (5, 10, 20, 40)  # they divide the 1000 noise levels, as DDIMSchedule
 
 
 def _declare(name: str, controls: Sequence[str], tasks: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Declare the trials and references. "converged" comes first, so that its seconds include the fine solution."""
+    """Declare the trials and references."""
     trials = []
     for task in tasks:
         rules = ["classifier_free"] if "scale" in task else []  # the baseline of guidance rules

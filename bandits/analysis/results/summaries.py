@@ -143,7 +143,7 @@ def summary_rows(
         row |= _normalise_interval(interval, bound)
         if lower_bound is not None and cell.bound_varies:
             row |= _normalise_interval(log.ratio_margins(cell, at=t).estimate_mean(level, method), 1.0)
-        row["run_steps_per_s"] = cell.horizon / cell.seconds
+        row["run_steps_per_s"] = cell.horizon / cell.seconds if cell.run else NAN  # `simulate` gives equal tables
         if has_answers:
             row["answered"] = compute_answered_share(log, cell, t)
         if averaged:

@@ -34,7 +34,7 @@ class _Finder:
             specs = (finder.find_spec(name, path, target) for finder in sys.meta_path if hasattr(finder, "find_spec"))
             spec = next(filter(None, specs), None)
 
-        if spec is not None and type(spec.loader) is SourceFileLoader:
+        if spec is not None and isinstance(spec.loader, SourceFileLoader) and type(spec.loader) in _WATCHED:
             spec.loader = _Loader(spec.loader, self)
         return spec
 
@@ -50,8 +50,12 @@ class _Finder:
 class _Loader(SourceFileLoader):
     def __init__(self, loader: SourceFileLoader, finder: _Finder) -> None:
         super().__init__(loader.name, loader.path)
+        self._loader = loader
         self._finder = finder
 
     def exec_module(self, module: ModuleType) -> None:
         with self._finder.pause(), self._finder.watcher(self.name):
-            super().exec_module(module)
+            self._loader.exec_module(module)
+
+
+_WATCHED = (SourceFileLoader, _Loader)  # watchers may be nested

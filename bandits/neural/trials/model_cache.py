@@ -13,6 +13,7 @@ from torch import Tensor, nn
 
 from ...errors import AdviceWarning, PlayError
 from ...scheduler.gpu_state import time_loading
+from ...scheduler.play_clock import pause_play_clock
 from ..global_state import State, apply_state, record_changes
 from ..placement import on_device
 from ..randomness import randomness_kept
@@ -49,6 +50,7 @@ class ModelCache:
         self._shared = False  # whether several replications use the lent models
         self._outside: tuple[type, ...] = ()
 
+    @pause_play_clock()
     def get(self, key: Hashable, load: Callable[[], T], device: torch.device, *, track_draws: bool = False) -> T:
         """Return the model of that key on the device, loaded if need be.
 

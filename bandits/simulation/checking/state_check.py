@@ -18,6 +18,7 @@ from ...doubts import note_doubts
 from ...fast_paths import is_built_in
 from ...interfaces import supports
 from ...registry import Entry
+from ...scheduler.play_clock import pause_play_clock
 from ..state import walk_state
 
 
@@ -55,7 +56,7 @@ def add_state_check(
 
     def check_and_call(t: int) -> None:
         for holder in to_check.copy() if only_at in (None, t) else ():
-            with np.errstate(all="ignore"):  # formulas divide by the pulls of unplayed arms
+            with pause_play_clock(), np.errstate(all="ignore"):  # formulas divide by the pulls of unplayed arms
                 message = holder._describe_inconsistency(t)
             if message:
                 to_check.remove(holder)

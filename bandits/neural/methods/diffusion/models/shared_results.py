@@ -19,6 +19,7 @@ import torch
 from torch import Tensor
 
 from bandits.errors import AdviceWarning, warn_at_caller
+from bandits.scheduler.play_clock import pause_play_clock
 
 _SPARE_BYTES = 2**28  # of the temporary folder, which also gets the trials' images
 
@@ -31,6 +32,7 @@ def _open_store(process: int) -> tuple[IO[bytes], dict[Hashable, tuple[int, int]
     return file, {}
 
 
+@pause_play_clock()
 def compute_once(key: Hashable, compute: Callable[[], Tensor]) -> Tensor:
     """Return the tensor of this key on the CPU, and compute the tensor if this process has not done so yet."""
     file, positions = _open_store(os.getpid())
