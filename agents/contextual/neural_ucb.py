@@ -18,6 +18,9 @@ features goes with all arms, every arm has output weights of its own, and all sh
 a block of its own in a vector that is K times as long. The regret bounds of [1] and [2], for very wide networks and the
 full Z, do not hold for these simplifications. The width of [1] has no factor ``ridge``, which is 1 by default.
 
+Both agents are weaker than the published baselines, even with a tuned scale. The causes are the shared hidden units,
+large first weights, and little training. `neural_ucb_auto` and `neural_thompson_auto` mend these.
+
 References:
     [1] Zhou, Li and Gu, "Neural Contextual Bandits with UCB-based Exploration", ICML 2020, Algorithm 1.
     [2] Zhang, Zhou, Li and Gu, "Neural Thompson Sampling", ICLR 2021, Algorithm 1.
@@ -31,7 +34,7 @@ import numpy as np
 
 from bandits import register_agent
 from bandits.numerics.arrays import full
-from bandits.numerics.kernels import kernel
+from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
@@ -46,6 +49,9 @@ __all__ = ["NeuralThompson", "NeuralUCB"]
 @register_agent("neural_ucb", source="Zhou, Li and Gu (2020), Alg. 1, with the diagonal of Z")
 class NeuralUCB(NeuralPolicy):
     """NeuralUCB: neural contextual bandits, with confidence widths from the network's gradient.
+
+    As a baseline, use `neural_ucb_auto`. In 1,000 rounds on digits, this agent makes about 485 errors when tuned, and a
+    reimplementation of the NeuralUCB in EE-Net's code makes 328.
 
     Args:
         scale: Factor on the width: smaller values explore less. Default: the noise level, as in `lin_ts`. Set it if
@@ -65,7 +71,7 @@ class NeuralUCB(NeuralPolicy):
         if noise.learnt:
             self.noise = noise
 
-        self.variance = Network(*(full(table.shape, 1.0 / len(table)) for table in self.trained.network))  # h rows each
+        self.variance = make_prior_variance(self.trained.network)
         self._stream = streams.agent
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -84,11 +90,13 @@ class NeuralUCB(NeuralPolicy):
             self.noise.see(reward, seen)
 
         x, model = self._observation(action)
-        narrow(self.trained.network, self.variance, x, model, np.where(seen, 1.0 / self._ridge, 0.0))
+        narrow_variance = narrow_block if self.variance.has_blocks(x) else narrow
+        narrow_variance(self.trained.network, self.variance, x, model, np.where(seen, 1.0 / self._ridge, 0.0))
 
         for batch in self.trained.see(x, model, reward, seen):
-            models = batch.regression(self._n_models, self._ridge)
-            for m in range(self._n_models):
+            n_outputs = batch.network.outer.shape[1]
+            models = batch.regression(n_outputs, self._ridge)
+            for m in range(n_outputs):
                 models.recompute(m, np.arange(batch.lanes.size))
             self.trained.network.outer[..., batch.lanes] = models.theta / self.trained.unit[batch.lanes]
 
@@ -102,11 +110,20 @@ class NeuralUCB(NeuralPolicy):
 
 @register_agent("neural_thompson", source="Zhang, Zhou, Li and Gu (2021), Alg. 1, with the diagonal of Z")
 class NeuralThompson(NeuralUCB):
-    """NeuralTS: neural Thompson sampling, with posterior variances from the network's gradient."""
+    """NeuralTS: neural Thompson sampling, with posterior variances from the network's gradient.
+
+    As a baseline, use `neural_thompson_auto`. In 1,000 rounds on digits, this agent makes about 500 errors when tuned,
+    and that agent about 300 with its defaults.
+    """
 
     def score(self, t: int, mean: FloatArray, width: FloatArray) -> FloatArray:
         """Draw a score for every arm, (K, B)."""
         return mean + width * self._stream.normals(t, len(mean))
+
+
+def make_prior_variance(network: Network) -> Network:
+    """Return the variance of each weight before the first observation: 1 / h."""
+    return Network(*(full(table.shape, 1.0 / len(table)) for table in network))
 
 
 @kernel
@@ -120,16 +137,21 @@ def predict(network: Network, variance: Network, x: FloatArray, n_arms: int) -> 
     squared_width = np.zeros((n_arms, size))
     unit, input_variance = np.empty(size), np.empty(size)
 
-    for c in range(x.shape[1]):
-        first, end = (c, c + 1) if x.shape[1] > 1 else (0, n_arms)
+    has_blocks = network.inner.shape[1] > len(x)
+    n_inputs = n_arms if has_blocks else x.shape[1]
+    for n in range(n_inputs):
+        first, end = (n, n + 1) if n_inputs > 1 else (0, n_arms)  # the arms that have these hidden units
+        c = n if x.shape[1] > 1 else 0
+        start = n * len(x) if has_blocks else 0
         for j in range(network.inner.shape[0]):
             for b in range(unit.size):
                 unit[b] = 0.0
                 input_variance[b] = 0.0
             for i in range(x.shape[0]):
+                column = unsigned(start + i)
                 for b in range(unit.size):
-                    unit[b] += network.inner[j, i, b] * x[i, c, b]
-                    input_variance[b] += variance.inner[j, i, b] * x[i, c, b] * x[i, c, b]
+                    unit[b] += network.inner[j, column, b] * x[i, c, b]
+                    input_variance[b] += variance.inner[j, column, b] * x[i, c, b] * x[i, c, b]
 
             for a in range(first, end):
                 m = a if network.outer.shape[1] > 1 else 0
@@ -164,3 +186,23 @@ def narrow(network: Network, variance: Network, x: FloatArray, model: IntArray, 
             for b in range(unit.size):
                 v = variance.inner[j, i, b]
                 variance.inner[j, i, b] = v / (1.0 + v * unit[b] * x[i, b] * x[i, b])
+
+
+@kernel
+def narrow_block(network: Network, variance: Network, x: FloatArray, model: IntArray, weight: FloatArray) -> None:
+    """Do `narrow` in a network with blocks, where only the block of the played arm has a gradient."""
+    for j in range(network.inner.shape[0]):
+        for b in range(weight.size):
+            start = model[b] * len(x)
+            unit = 0.0
+            for i in range(len(x)):
+                unit += network.inner[j, unsigned(start + i), b] * x[i, b]
+            if unit <= 0.0:
+                continue
+
+            v = variance.outer[j, 0, b]
+            variance.outer[j, 0, b] = v / (1.0 + v * weight[b] * unit * unit)
+            factor = weight[b] * network.outer[j, 0, b] * network.outer[j, 0, b]
+            for i in range(len(x)):
+                v = variance.inner[j, unsigned(start + i), b]
+                variance.inner[j, unsigned(start + i), b] = v / (1.0 + v * factor * x[i, b] * x[i, b])

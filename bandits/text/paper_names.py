@@ -38,6 +38,8 @@ PAPER_NAMES = (
     PaperName("LinGreedy", "linucb(alpha=0)"),
     PaperName("Linear TS", "lin_ts"),
     PaperName("Laplace-TS", "logistic_thompson"),
+    PaperName("NeuralUCB", "neural_ucb_auto"),
+    PaperName("NeuralTS", "neural_thompson_auto"),
     PaperName("BTS, Bootstrap TS", "bootstrapped_linear"),
     PaperName("TH Lasso, TH Lasso bandit", "thresholded_lasso"),
     PaperName("IGW", "squarecb"),

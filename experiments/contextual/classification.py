@@ -4,7 +4,8 @@ Digits (10 classes), breast cancer (2), and a synthetic set with the shape of Co
 counts errors, and so is linear where no rule is right on all rows. `ucb1` ignores the features and finds the most
 frequent class: the control. The neural agents alone can learn rules that are not linear.
 
-Each agent has one of six settings, tried on other replications of 2,000 rounds: the chosen setting is good on all three
+`neural_ucb_auto` and `neural_thompson_auto` have their defaults, which were chosen partly on these data. Each other
+agent has one of six settings, tried on other replications of 2,000 rounds: the chosen setting is good on all three
 sets, and is usually the one that explores least. SquareCB also plays with the theoretical rate, which explores nearly
 all the time over so few rounds. Needs scikit-learn (`pip install -e ".[data]"`). Some minutes on two cores, seconds
 with --smoke.
@@ -34,6 +35,8 @@ EXPERIMENT = register_experiment(
             agent("neural_linear", scale=0.05),
             agent("neural_ucb", scale=0.01),
             agent("neural_thompson", scale=0.05),
+            agent("neural_ucb_auto"),
+            agent("neural_thompson_auto"),
             agent("ucb1"),
         ],
         horizon=4000,

@@ -26,7 +26,8 @@ REPLICATIONS = 48
 SLOW_REPLICATIONS = 6
 SLOW_AGENTS = (
     "neural_linear", "neural_ucb", "neural_thompson", "stacked_ucb", "dqn", "bootstrapped_dqn", "projection_ensemble",
-    "tpe", "nsga2", "gp_cdpp", "kernel_ucb", "kernel_ts", "glm_ucb", "ucb_glm",
+    "tpe", "nsga2", "gp_cdpp", "kernel_ucb", "kernel_ts", "glm_ucb", "ucb_glm", "neural_ucb_auto",
+    "neural_thompson_auto",
 )  # fmt: skip  # a list of names
 
 EXEMPT = {

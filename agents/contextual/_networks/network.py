@@ -2,6 +2,10 @@
 
     units = max(0, W x)            prediction[m] = V[m]' units
 
+With *blocks*, W has a block of d columns for each model, and all models share V:
+
+    units[m] = max(0, W[m] x)      prediction[m] = V' units[m]
+
 A training step follows the gradient of the squared error of one observation. The step size is such that, to first
 order, the share ``rate`` of the error is removed. Rewards should be of the order of 1: with much larger rewards, both
 layers change so much that a step overshoots.
@@ -45,14 +49,14 @@ def copy_weights(inner: FloatArray, b: int, weights: FloatArray, width: int) -> 
 
 
 @lean_kernel
-def write_inputs(weights: FloatArray, x: FloatArray, row: int, b: int, units: FloatArray) -> None:
-    """Write ``W x`` for one observation of one lane, with the weights from `copy_weights`."""
+def write_inputs(weights: FloatArray, start: int, x: FloatArray, row: int, b: int, units: FloatArray) -> None:
+    """Write ``W x`` for one observation of one lane, with the weights of `copy_weights` from ``start`` on."""
     for j in range(units.size):
         units[j] = 0.0
     for i in range(x.shape[0]):
         feature = x[i, row, b]
         for j in range(0, units.size, 8):
-            store(units, j, load(units, j) + feature * load(weights, i * units.size + j))
+            store(units, j, load(units, j) + feature * load(weights, start + i * units.size + j))
 
 
 @kernel
@@ -64,9 +68,23 @@ def activate_by_lane(inner: FloatArray, x: FloatArray, out: FloatArray) -> None:
     for b in range(out.shape[2]):
         copy_weights(inner, b, weights, width)
         for a in range(out.shape[1]):
-            write_inputs(weights, x, a, b, units)
+            write_inputs(weights, 0, x, a, b, units)
             for j in range(out.shape[0]):
                 out[j, a, b] = units[j] if units[j] > 0.0 else 0.0
+
+
+@kernel
+def activate_blocks(inner: FloatArray, x: FloatArray, model: IntArray, out: FloatArray) -> None:
+    """Do `activate_by_lane` with the block of each observation's model: inner is (h, M d, B), model (n, B)."""
+    width = (len(inner) + 7) & ~7
+    weights = np.zeros(inner.shape[1] * width)
+    units = np.empty(width)
+    for b in range(out.shape[2]):
+        copy_weights(inner, b, weights, width)
+        for row in range(out.shape[1]):
+            write_inputs(weights, model[row, b] * len(x) * width, x, row, b, units)
+            for j in range(out.shape[0]):
+                out[j, row, b] = units[j] if units[j] > 0.0 else 0.0
 
 
 @kernel
@@ -74,17 +92,20 @@ def descend(
     inner: FloatArray, outer: FloatArray, x: FloatArray, model: IntArray, reward: FloatArray, rate: float
 ) -> None:
     """Take a step on each observation, in one lane after the other: x is (d, n, B), model and reward (n, B)."""
-    h, d, size = inner.shape
+    h, n_columns, size = inner.shape
+    d = len(x)
+    has_blocks = n_columns > d
     width = (len(inner) + 7) & ~7
-    weights = np.zeros(d * width)
+    weights = np.zeros(n_columns * width)
     units = np.empty(width)
     change = np.zeros(width)
 
     for b in range(size):
         copy_weights(inner, b, weights, width)
         for row in range(x.shape[1]):
-            write_inputs(weights, x, row, b, units)
-            m = unsigned(model[row, b])
+            start = model[row, b] * d * width if has_blocks else 0
+            write_inputs(weights, start, x, row, b, units)
+            m = unsigned(0 if has_blocks else model[row, b])
             squared_norm = 0.0
             for i in range(d):
                 squared_norm += x[i, row, b] * x[i, row, b]
@@ -103,11 +124,12 @@ def descend(
                 outer[j, m, b] += step * unit
             for i in range(d):
                 feature = x[i, row, b]
+                first = start + i * width
                 for j in range(0, width, 8):
-                    store(weights, i * width + j, load(weights, i * width + j) + feature * load(change, j))
+                    store(weights, first + j, load(weights, first + j) + feature * load(change, j))
 
         for j in range(h):
-            for i in range(d):
+            for i in range(n_columns):
                 inner[j, i, b] = weights[unsigned(i * width + j)]
 
 
@@ -115,12 +137,16 @@ class Network(NamedTuple):
     """A network in each of B lanes.
 
     Attributes:
-        inner: W, shape (h, d, B).
-        outer: V, shape (h, M, B).
+        inner: W, shape (h, d, B), or (h, M d, B) with blocks.
+        outer: V, shape (h, M, B), or (h, 1, B) with blocks.
     """
 
     inner: FloatArray
     outer: FloatArray
+
+    def has_blocks(self, x: FloatArray) -> bool:
+        """Return whether W has several blocks for features (d, ...)."""
+        return self.inner.shape[1] > len(x)
 
     def units(self, x: FloatArray) -> FloatArray:
         """Return the hidden units (h, n, B) of features (d, n, B)."""

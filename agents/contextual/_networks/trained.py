@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bandits import checks
-from bandits.numerics.arrays import full, zeros
+from bandits.numerics.arrays import empty, full, zeros
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
 
@@ -21,10 +21,11 @@ from ..._policy import ScorePolicy, Tie
 from .._linear import resolve_models
 from .._regression.packed import take
 from .._regression.ridge import Ridge, check_ridge
-from .network import Network, draw_initial_network
+from .network import Network, activate_blocks, draw_initial_network
 
 _MIN_INTERVAL = 20  # fewest observations between two trainings
 _LANES_PER_TRAINING = 32  # replications that are trained at once: the units of all their observations take memory
+_LEAST_RATE_SHARE = 0.1  # of the first rate, where the rate falls: the hidden units never stop learning
 
 
 class TrainingBatch(NamedTuple):
@@ -47,7 +48,12 @@ class TrainingBatch(NamedTuple):
     def regression(self, n_models: int, ridge: float) -> Ridge:
         """Return the regression of the rewards on the hidden units, with only gram and moment filled in."""
         models = Ridge(n_models, len(self.network.inner), self.lanes.size, ridge)
-        models.accumulate(self.model, self.network.units(self.x), self.reward)
+        if self.network.has_blocks(self.x):
+            units = empty((len(self.network.inner), *self.reward.shape))
+            activate_blocks(self.network.inner, self.x, self.model, units)
+            models.accumulate(np.zeros_like(self.model), units, self.reward)
+        else:
+            models.accumulate(self.model, self.network.units(self.x), self.reward)
         return models
 
 
@@ -67,7 +73,7 @@ class TrainedNetwork:
         checks.at_least("memory", memory, 1)
         checks.within("rate", rate, "(0, 2)", "it is the share of the error that one step removes")
 
-        length = context.feature_norm or math.sqrt(context.n_features)
+        length = get_feature_length(context)
         self._one = length / math.sqrt(context.n_features)  # a constant feature, as large as the others
         d = context.n_features + 1
         size = streams.size
@@ -75,12 +81,17 @@ class TrainedNetwork:
         self.unit = np.ones(size)
         self._passes = passes
         self._rate = rate
+        self._full_rate_count = math.inf
 
         self.seen: tuple[Any, Any, Any] = (  # features, models and rewards
             np.zeros((d, memory, size)), np.zeros((memory, size), np.int64), np.zeros((memory, size))
         )  # fmt: skip  # not filled, so that memory is taken as it is needed
         self.count = zeros(size, np.int64)
         self.next = full(size, _MIN_INTERVAL, np.int64)  # the count at which each lane is trained next
+
+    def anneal_rate(self, count: int) -> None:
+        """Let the rate fall as 1 / n from ``count`` observations on, down to a tenth."""
+        self._full_rate_count = count
 
     def with_constant(self, x: FloatArray) -> FloatArray:
         """Return the features (d, n, B) with a constant as the last one."""
@@ -116,8 +127,9 @@ class TrainedNetwork:
         network.outer[:] *= self.unit[lanes] / unit
         self.unit[lanes] = unit
 
+        rate = self._rate * min(max(self._full_rate_count / n, _LEAST_RATE_SHARE), 1.0)
         for _ in range(self._passes):
-            network.learn(x, model, reward / unit, self._rate)
+            network.learn(x, model, reward / unit, rate)
         for table, values in zip(self.network, network, strict=True):
             table[..., lanes] = values
         return TrainingBatch(lanes, network, x, model, reward)
@@ -170,6 +182,11 @@ class NeuralPolicy(ScorePolicy):
         take(self._x, action, self._chosen)
         model = action if self._n_models > 1 else np.zeros_like(action)
         return self._chosen, model
+
+
+def get_feature_length(context: Context) -> float:
+    """Return the bound on the features' norm, or the norm of d standardised features if there is no bound."""
+    return context.feature_norm or math.sqrt(context.n_features)
 
 
 def round_up_to_power_of_two(x: FloatArray) -> FloatArray:
