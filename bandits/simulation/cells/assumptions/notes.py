@@ -1,12 +1,16 @@
-"""The notes of a cell, in the form "assumes X, but Y" or "assumes X, but Y: remedy", and their warnings."""
+"""The notes of a cell, in the form "assumes X, but Y" or "assumes X, but Y: remedy", and their warnings.
+
+Advice on a stronger form of a baseline is given here too. It concerns no instance, and so is not stored.
+"""
 
 from __future__ import annotations
 
 import warnings
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
-from ....errors import AssumptionWarning, warn_at_caller
+from ....errors import AdviceWarning, AssumptionWarning, warn_at_caller
 from ....text.wording import count
 from ...cell import Cell
 from ...memo import memoised
@@ -15,6 +19,8 @@ from ...wrappers.shuffled_arms import why_not_shuffled
 from .facts import InstanceFacts
 from .rules import OWN_OBJECTIVE, Assumption
 from .table import ALL_LEARNERS, RANDOM_ORDER, TABLE, Row
+
+_STRONGER_FORMS = {"neural_ucb": "neural_ucb_auto", "neural_thompson": "neural_thompson_auto"}
 
 
 class Note(NamedTuple):
@@ -55,6 +61,17 @@ def warn_of_notes(notes: Sequence[Note]) -> None:
     for first, *others in groups.values():
         more = f" (and {count(len(others), 'more cell')})" if others else ""
         warn_at_caller(f"{first.cell.label}{more} {first.text}", AssumptionWarning)
+
+
+def advise_stronger_forms(cells: Sequence[Cell]) -> None:
+    """Name the stronger form of each weak baseline, unless that form plays too."""
+    agents = {id(cell.agent): cell.agent for cell in cells}.values()  # many cells share a spec
+    names = {spec.name for agent in agents for spec in _walk_built_in_agents(agent)}
+    for weak, strong in _STRONGER_FORMS.items():
+        if weak in names and strong not in names:
+            advice = f"{weak} can have far more regret than the published baseline, even when tuned: use {strong}"
+            with suppress(AdviceWarning):  # advice stops no run, even where warnings are errors
+                warn_at_caller(advice, AdviceWarning)
 
 
 @memoised
