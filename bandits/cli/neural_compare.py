@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from ..analysis.results.trials.claims import evaluate_claim, summarise_run
 from ..analysis.results.trials.front import describe_front, front_note, front_table, score_trials
 from ..analysis.results.trials.search import describe_winner, rank_trials, ranking_table, selection_note
-from ..analysis.statistics.comparison import Comparison, reference_of
+from ..analysis.statistics.comparison import Comparison, note_rare_failures, reference_of
 from ..text.numbers import format_with_interval
 from ..text.tables import print_table
 from ..text.terminal import say
@@ -106,6 +106,8 @@ def print_separated(comparisons: Sequence[Comparison]) -> None:
         f"t tests at alpha = {comparisons[0].alpha:g}, with Holm's correction for the pairs of each metric and task. "
         "Intervals are not corrected. --all prints every pair with its p-value."
     )
+    for line in note_rare_failures(comparisons):
+        say(line)
 
 
 def _describe_separated_count(pairs: Sequence[Comparison]) -> str:

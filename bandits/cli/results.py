@@ -38,7 +38,7 @@ def show(
     column: Column = None,
     against: Annotated[
         str | None,
-        Option(metavar="KIND.PARAM", help="A column per value of a parameter, such as agent.c, or of T, K, N or d."),
+        Option(metavar="KIND.PARAM", help="A column per value of a parameter, such as agent.c, or of T, K, N, M or d."),
     ] = None,
     best: Annotated[
         str | None,
@@ -69,6 +69,7 @@ def show(
     from ..analysis.results.identification import choose_ranking
     from ..analysis.results.instances import is_instance_axis
     from ..analysis.results.log import Log
+    from ..analysis.results.running_time import describe_running_time, select_timed_cells
     from ..analysis.results.summaries import summary_rows
     from ..analysis.results.trials.metric_log import MetricLog, choose_metrics
     from .neural_compare import print_search
@@ -95,6 +96,8 @@ def show(
             print_json(pivot.reset_index().to_dict("records"))
         else:
             print_pivot(pivot, name_quantities(log.cells, column) if isinstance(log, Log) else column, at)
+            for line in describe_running_time(metric_log, select_timed_cells(metric_log, column))[:1]:
+                say(line)  # `pivot` has warned of the times of older releases
         _print_run_notes(log, print_note, at)
         return
 
@@ -274,12 +277,14 @@ def export(
         str | None,
         Option(
             metavar="KIND.PARAM",
-            help="With --table paper or curves: a swept parameter, or T, K, N or d. --label renames it in paper.",
+            help="With --table paper or curves: a swept parameter, or T, K, N, M or d. --label renames it in paper.",
         ),
     ] = None,
     label: Labels = [],
     math: Math = False,
-    band: Annotated[str | None, Option(help="With --table curves: the band, as for plot, such as sd or se.")] = None,
+    band: Annotated[
+        str | None, Option(help="With --table paper: sd or se in place of the interval. With curves: as for plot.")
+    ] = None,
 ) -> None:
     """Write a table of a run as CSV, JSON, Parquet, LaTeX or Markdown.
 
@@ -325,8 +330,8 @@ def plot(
         list[str],
         Option(
             help="regret, ratio, constant, distribution, difference, allocation, graph, messages, bits, spreading, "
-            "learners, learner_curves, cost, all; may be repeated. Neural runs have learning curves by default, "
-            "and overview and pictures."
+            "learners, learner_curves, cost, heatmap, all; may be repeated. Neural runs have learning curves by "
+            "default, and heatmap, overview and pictures."
         ),
     ] = ["regret"],
     out: Annotated[
@@ -338,7 +343,7 @@ def plot(
         str | None,
         Option(
             help="Interval for the mean: t (default), normal or bootstrap. Or sd (one standard deviation), se (one "
-            "standard error), median, quantiles or none."
+            "standard error), median, quantiles (middle 95 %), quartiles (middle 50 %) or none."
         ),
     ] = None,
     at: Annotated[int | None, Option(help="The round, for figures of a single round; default: the horizon.")] = None,
@@ -348,10 +353,14 @@ def plot(
     ] = None,
     against: Annotated[
         str | None,
-        Option(metavar="KIND.PARAM", help="Draw against a swept parameter, such as environment.gap, or T, K, N or d."),
+        Option(
+            metavar="KIND.PARAM",
+            help="Draw against a swept parameter, such as environment.gap, or T, K, N, M or d. Two, as in N,M, give a "
+            "heat map.",
+        ),
     ] = None,
     column: Annotated[
-        str | None, Option(help="Log column to draw instead of regret, such as reward or regret_per_learner.")
+        str | None, Option(help="Log column to draw instead of regret, such as reward, regret_per_log_t or seconds.")
     ] = None,
     style: Annotated[str, Option(help="default or publication (for print, also readable in grey).")] = "default",
     width: Annotated[
@@ -372,6 +381,7 @@ def plot(
     colour: Annotated[
         list[str], Option(metavar="NAME=COLOUR", help="Fix an agent's colour, as in ucb1=tab:red; may be repeated.")
     ] = [],
+    panels_per_row: Annotated[int | None, Option(min=1, help="Number of panels in a row.")] = None,
 ) -> None:
     """Draw figures of regret, its distribution, differences and more.
 
@@ -390,6 +400,9 @@ def plot(
     plot_options |= {"math": math or None, "bound": False if no_bound else None, "over": selection.over}
     plot_options |= {"xlabel": xlabel, "ylabel": ylabel, "share": share, "colours": parse_colours(colour) or None}
     plot_options |= {"xlim": parse_limits("--xlim", xlim), "ylim": parse_limits("--ylim", ylim)}
+    plot_options["panels_per_row"] = panels_per_row
+    if kind == ["regret"] and against is not None and len(split_names([against])) > 1:
+        kind = ["heatmap"]
     if all_bounds:
         plot_options["bound"] = "all"
 

@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import asdict, replace
-from pathlib import Path
 from typing import Any
 
 import typer
 
-from ..analysis.results.caveats import list_caveats, read_warnings
+from ..analysis.results.caveats import list_caveats, list_outdated_figures, read_warnings
 from ..errors import NotLogged
 from ..io.store.run_folder import RunFolder
 from ..runs import Run
@@ -18,7 +17,6 @@ from ..runs.result_files import expand_paths
 from ..shell import shell_quote
 from ..simulation.cell import LeftOut, format_skipped_pairs
 from ..text.terminal import print_json, remark, say
-from ..text.wording import join_first_names
 from .options import Display
 
 
@@ -93,7 +91,8 @@ def conclude_run(
             say(f"report  {report}")
 
     if not finished.interrupted:
-        _note_outdated_figures(finished.place)
+        for line in list_outdated_figures(finished.place):
+            remark(line)
     if finished.failures:
         _print_failures(finished, remedy, is_search=is_search)
     if finished.interrupted and finished.lost is None:
@@ -115,21 +114,6 @@ def _print_results(run: Run, *, is_search: bool) -> None:
         say(f"log     {run.place}/log/  (Parquet)")
     if RunFolder(run.place).read_record().result_files:
         say(f"files   {run.place}/files/  (a folder for each trial and replication)")
-
-
-def _note_outdated_figures(run_path: str) -> None:
-    """Warn of a report or figures that are older than the run's log."""
-    folder = Path(run_path)
-    figure_files = [file for file in (folder / "report.html", *sorted(folder.glob("figures/*"))) if file.is_file()]
-    if not figure_files:
-        return
-
-    log_mtime = max((path.stat().st_mtime for path in (folder / "log", *folder.glob("log/*"))), default=0.0)
-    if outdated_files := [str(file) for file in figure_files if file.stat().st_mtime < log_mtime]:
-        remark(
-            f"older than these results: {join_first_names(outdated_files, 'and')}. 'bandits report' and 'bandits plot' "
-            "draw them again"
-        )
 
 
 def _print_tables(path: str) -> None:

@@ -21,7 +21,7 @@ RunPaths = Annotated[list[str], Argument(metavar="RUN...", parser=path, help="Ru
 Column = Annotated[
     str | None,
     Option(
-        help="Log column or metric, such as optimal, reward_per_round or simple_regret; default: regret, or the "
+        help="Log column or metric, such as optimal, regret_per_log_t or seconds; default: regret, or the "
         "environment's own metric. For neural runs: a metric; default: all."
     ),
 ]
@@ -53,7 +53,10 @@ class Selection:
     )
     environment: Annotated[
         list[str],
-        Option(metavar="NAME", help="Only this environment, or those with a setting such as draw=3; may be repeated."),
+        Option(
+            metavar="NAME",
+            help="Only this environment, or those with settings such as n_arms=5,draw=3; may be repeated.",
+        ),
     ] = field(default_factory=list)
     skip_damaged: SkipDamaged = False
     over: Over = None

@@ -12,7 +12,7 @@ from ..analysis.results.log import Log
 from ..analysis.results.summaries import summary_rows
 from ..analysis.results.tables import leading_tables, pivot_tables, quantity_notes, tables_and_notes
 from ..analysis.results.trials.summaries import rank_metrics
-from ..analysis.statistics.comparison import Comparison
+from ..analysis.statistics.comparison import Comparison, note_rare_failures
 from ..text.comparisons import sequential_note
 from ..text.labels import round_labels, shorten_labels, wrap_label
 from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
@@ -201,6 +201,8 @@ def print_comparisons(
     say(note)
     if any(pair.pairs and pair.when for pair in comparisons):
         say(CROSSED_NOTE)
+    for line in note_rare_failures(comparisons):
+        say(line)
 
     borderline = [pair for pair in comparisons if pair.separated and pair.p_holm > pair.alpha / 100]
     if skewed := [pair for pair in borderline if pair.replications < pair.enough]:

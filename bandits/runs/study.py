@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ..analysis.results.caveats import list_caveats
+from ..analysis.results.caveats import list_caveats, list_outdated_figures
 from ..analysis.results.log import Log, load
 from ..analysis.results.stored_warnings import list_warnings
 from ..errors import BackendLost, BadParameter, PlayError
@@ -93,7 +93,7 @@ def run(
         raise PlayError(f"no setting was chosen: {result.failures[0]}. Fix the cause, and repeat the call")
 
     log = load(result.place)
-    for line in (*list_warnings(log), *list_caveats(RunFolder(result.place))):
+    for line in (*list_warnings(log), *list_caveats(RunFolder(result.place)), *list_outdated_figures(result.place)):
         remark(line)
     if isinstance(log, Log):
         log._has_warned = are_notes_shown()

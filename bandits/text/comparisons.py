@@ -146,8 +146,9 @@ def describe_winners(chances: Mapping[str, Mapping[str, float]], column: str, su
 
     out_of = f"of {len(ranked)} environments"
     if not win_counts:
-        leaders = Counter(agents[0][0] for agents in ranked).most_common(3)
-        return f"No agent won clearly on any {out_of}: {', '.join(f'{agent} leads on {n}' for agent, n in leaders)}."
+        (leader, n_leads), *others = Counter(agents[0][0] for agents in ranked).most_common(3)
+        clauses = [f"{leader} is most likely the best on {n_leads}", *(f"{agent} on {n}" for agent, n in others)]
+        return f"No agent won clearly on any {out_of}: {', '.join(clauses)}."
 
     min_probability = min(0.99, *(agents[0][1] for agents in ranked if agents[0][1] > surely))
     confidence = f"at least {math.floor(100 * min_probability)} % sure"
@@ -155,7 +156,7 @@ def describe_winners(chances: Mapping[str, Mapping[str, float]], column: str, su
     suffix = ""
     if n_unclear:
         ((leader, leads),) = Counter(agents[0][0] for agents in ranked if agents[0][1] <= surely).most_common(1)
-        suffix = f"; on {n_unclear} no agent won clearly, and {leader} leads on {leads} of these"
+        suffix = f"; on {n_unclear} no agent won clearly, and {leader} is most likely the best on {leads} of these"
 
     appearances = Counter(agent for agents in ranked for agent, _ in agents)
     if max(appearances.values()) == 1:  # "won on 1 of 3" would suggest that an agent lost on the others

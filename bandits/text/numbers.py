@@ -64,12 +64,21 @@ def interval_note(summary: pd.DataFrame) -> str:
 
 
 def format_with_interval(value: float, low: float, high: float) -> tuple[str, str, str]:
-    """Format a value and the ends of its interval, with as many decimals as the interval's width justifies."""
+    """Format a value and the ends of its interval, with as many decimals as the interval's width justifies.
+
+    No end is rounded to 0, which would hide on which side of 0 that end lies.
+    """
     half_width = (high - low) / 2
     if not 0 < half_width < math.inf:
         return f"{value:.4g}", f"{low:.4g}", f"{high:.4g}"
     decimals = max(0, -math.floor(math.log10(half_width / 2)))  # no decimals for a half-width of 2 or more
-    return f"{value:z,.{decimals}f}", f"{low:z,.{decimals}f}", f"{high:z,.{decimals}f}"
+    ends = [end for end in (low, high) if end]
+    decimals += next((more for more in range(3) if all(round(end, decimals + more) for end in ends)), 0)
+
+    def format_end(end: float) -> str:
+        return f"{end:.1g}" if end and not round(end, decimals) else f"{end:z,.{decimals}f}"
+
+    return f"{value:z,.{decimals}f}", format_end(low), format_end(high)
 
 
 def whole(n: int) -> str:

@@ -77,7 +77,32 @@ def test_first_trial_does_not_pay_for_a_shared_model_or_a_repetition(tmp_path):
             batch.log(1, "loss", self.cost)
 
     study = NeuralExperiment(name="fits", trials=[trial("timed_fit", cost=c) for c in (2.0, 3.0)], replications=2)
-    assert load(start(study, tmp_path / "run", HERE)).summary()["seconds"].tolist() == [2, 3]
+    log = load(start(study, tmp_path / "run", HERE))
+    assert log.summary()["seconds"].tolist() == [2, 3]
+
+    assert log.table("cost", column="seconds").to_markdown().splitlines()[2] == "| timed_fit | 2 | 3 |"
+    assert "including training and evaluation" in log.table(column="loss,seconds").caption
+    (bars,) = log.plot(against="cost", column="seconds").axes[0].containers
+    assert bars.lines[0].get_ydata().tolist() == [2, 3]
+
+
+def test_trials_own_metric_seconds_keeps_its_meaning(tmp_path):
+    pytest.importorskip("torch")
+
+    @register_trial("own_seconds")
+    class Fit:
+        def __init__(self, *, rank: int = 1, rate: float = 0.1):
+            self.seconds = rank + rate
+
+        def run(self, batch):
+            batch.log(1, "seconds", self.seconds + batch.replications[0])
+
+    trials = [trial("own_seconds", rank=rank, rate=rate) for rate in (0.25, 0.5) for rank in (2, 4)]
+    log = load(start(NeuralExperiment(name="fits", trials=trials, replications=3), tmp_path / "run", HERE))
+
+    assert log.table(column="seconds", band="sd").to_pandas().iloc[0, :2].tolist() == [3.25, 1]
+    mesh = log.plot(kind="heatmap", against="rank,rate").axes[0].collections[0]
+    assert mesh.get_array().tolist() == [[3.25, 5.25], [3.5, 5.5]]
 
 
 def test_nested_pauses_and_imports_are_left_out_and_other_import_watchers_still_work(tmp_path, monkeypatch):

@@ -38,7 +38,9 @@ def test_winner_sentence_names_the_winner_and_the_probability():
 
     several = {"w": clear, "x": clear, "y": {"a": 0.97, "b": 0.03}, "z": close}
     assert re.match("b won on 2 of 4 .* a won on 1.*at least 9\\d %.* 1 no agent", describe_winners(several, "regret"))
-    assert re.match("No agent won.* b leads on 2", describe_winners({"x": close, "y": close}, "regret"))
+    assert re.match(
+        "No agent won.* b is most likely the best on 2", describe_winners({"x": close, "y": close}, "regret")
+    )
 
     apart = describe_winners({"x": {"a": 1.0, "b": 0.0}, "y": {"c": 0.0, "d": 1.0}}, "regret")
     assert apart == "Winners, each on its own environment: a, d; at least 99 % sure."

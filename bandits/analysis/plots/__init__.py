@@ -24,6 +24,7 @@ from .kinds.cost import draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
 from .kinds.graph import draw_graph
+from .kinds.heatmap import draw_heatmap
 from .kinds.learners import draw_learner_curves, draw_learners
 from .kinds.messages import draw_bits, draw_messages
 from .kinds.ratio import draw_ratio
@@ -43,6 +44,7 @@ __all__ = [
     "draw_difference",
     "draw_distribution",
     "draw_graph",
+    "draw_heatmap",
     "draw_indices",
     "draw_learner_curves",
     "draw_learners",

@@ -60,6 +60,7 @@ class AxisOptions:
     def apply(self, figure: Figure) -> None:
         """Change the panels of a figure that was just drawn."""
         panels = get_style().axes or [panel for panel in figure.axes if panel.get_visible() and panel.axison]
+        panels = [panel for panel in panels if panel.get_label() != "<colorbar>"]
         if not panels and (self.shared or any(self.labels.values()) or any(self.limits.values())):
             raise BadParameter("this figure has no axes to label, limit or share: leave these options out")
 

@@ -12,6 +12,7 @@ from ...errors import BadParameter, did_you_mean
 from ...numerics.arrays import FloatArray, IntArray
 from ..results.cells import CellInfo, name_units
 from ..results.log import Band, band_of
+from ..results.records import RANGE_BANDS
 from ..results.tables import explain_missing_intervals
 from ..results.views import LogView
 from ..statistics.crossed import Margins
@@ -29,9 +30,10 @@ BANDS = {
     "se": ("Mean", "± one standard error over {n}"),
     "median": ("Median", "95 % intervals for the median over {n}"),
     "quantiles": ("Median", "the middle 95 % of {n}"),
+    "quartiles": ("Median", "the 25 to 75 % range of {n}"),
     "none": ("Mean", ""),
 }
-QUANTILE_BANDS = ("median", "quantiles")
+QUANTILE_BANDS = ("median", *RANGE_BANDS)
 SPREAD_BANDS = (*QUANTILE_BANDS, "sd")  # bands that need single replications; the others need only their mean
 MOST_POINTS = 400  # per curve: more than a panel can show
 
@@ -69,7 +71,7 @@ def format_band_title(
         return (
             f"{middle} {what} over {sample_size}; they are not independent, so only the mean has an interval (band t)"
         )
-    if band_caption and n > 1 and (kind in ("quantiles", "sd") or not explain_missing_intervals(cells)):
+    if band_caption and n > 1 and (kind in (*RANGE_BANDS, "sd") or not explain_missing_intervals(cells)):
         return f"{middle} {what}; {marks}: {band_caption.format(n=sample_size)}"
     return f"{middle} {what} over {sample_size}"
 

@@ -22,6 +22,7 @@ from .kinds.cost import COMPARATORS, draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
 from .kinds.graph import draw_graph
+from .kinds.heatmap import draw_heatmap, split_axes
 from .kinds.learners import draw_learner_curves, draw_learners
 from .kinds.messages import draw_bits, draw_messages
 from .kinds.ratio import draw_ratio
@@ -47,6 +48,7 @@ KINDS: dict[str, Callable[..., Figure]] = {
     "learners": draw_learners,
     "learner_curves": draw_learner_curves,
     "cost": draw_cost,
+    "heatmap": draw_heatmap,
 }
 _MULTI_AGENT = ("messages", "bits", "spreading")
 # Arms and learners cannot be averaged over instances.
@@ -63,7 +65,7 @@ def draw(
     band: str | None = None,
     at: int | None = None,
     reference: str | None = None,
-    against: str | None = None,
+    against: str | Sequence[str] | None = None,
     column: str | None = None,
     style: str = "default",
     width: str | None = None,
@@ -78,6 +80,7 @@ def draw(
     ylim: Limits | None = None,
     share: str | None = None,
     colours: Mapping[str, Any] | None = None,
+    panels_per_row: int | None = None,
 ) -> Figure:
     """Draw a figure of a log, by default mean cumulative regret with confidence bands.
 
@@ -85,19 +88,22 @@ def draw(
         opened: Log, from `bandits.load` or `bandits.simulate`. For a neural run, the default kind draws metrics:
             ``column`` lists the metrics, ``agents`` are trials, and ``at`` is a step.
         kind: "regret", "ratio" (to the lower bound), "constant" (regret / ln T against the bound's constant, for each
-            instance), "distribution", "difference", "allocation" or "cost"; with side observations also "graph"; in
-            multi-agent settings also "messages", "bits", "spreading", "learners" and "learner_curves".
+            instance), "distribution", "difference", "allocation", "heatmap" or "cost"; with side observations also
+            "graph"; in multi-agent settings also "messages", "bits", "spreading", "learners" and "learner_curves".
         agents: Labels or registered names of the agents to draw; by default all.
         environments: The same for environments.
         log: Logarithmic axes: "auto", "x", "y", "xy" or "none". Some kinds support only some of these.
         band: What the bands show: an interval for the mean ("t", the default, "normal" or "bootstrap"), "sd" (one
-            standard deviation), "se" (one standard error), "median", "quantiles", or "none".
+            standard deviation), "se" (one standard error), "median", "quantiles" (the median, and the middle 95 % of
+            replications), "quartiles" (the median, and the middle 50 %), or "none".
         at: Round, for figures of a single round: constant, distribution, allocation, graph, messages, bits, learners,
             and any figure with ``against``.
         reference: For kind "difference": the agent to compare with.
-        against: For kinds "regret" and "ratio": a swept parameter such as ``environment.gap``, or "T", "K", "N" or "d";
-            see `Log.pivot`. For kinds "messages" and "bits": the parameter along which points are joined.
-        column: For kinds "regret", "distribution" and "difference": another log column or metric, such as "optimal".
+        against: For kinds "regret" and "ratio": a swept parameter such as ``environment.gap``, or "T", "K", "N", "M" or
+            "d"; see `Log.pivot`. For kind "heatmap": two of these, for x and y. For kinds "messages" and "bits": the
+            parameter along which points are joined.
+        column: For kinds "regret", "heatmap", "distribution" and "difference": another log column or metric, such as
+            "optimal" or "regret_per_log_t". With ``against``, "seconds" is the running time.
         style: "default" or "publication": for print, with TrueType fonts, no title, and every agent in view.
         width: For style "publication": "one-column", "two-column" or a length such as "120mm".
         ax: Axes of your own figure to draw into, or one for each environment. A legend is added, but no title.
@@ -114,6 +120,7 @@ def draw(
         share: Axes that all panels share: "x", "y" or "xy".
         colours: Colours of agents, such as ``{"ucb1": "tab:red"}``. With the same dict, an agent has the same colour,
             dashes and marker in the figures of all runs.
+        panels_per_row: Number of panels in a row; by default, as many as suit the figure's width.
 
     Returns:
         A matplotlib figure, which a notebook shows. ``savefig`` writes the figure to a file, and ``get_label()``
@@ -131,7 +138,7 @@ def draw(
         >>> figure = draw(log, "difference", reference="ucb1")
         >>> figure.savefig("difference.png")
     """
-    if isinstance(opened, NeuralLog) and kind != "regret":
+    if isinstance(opened, NeuralLog) and kind not in ("regret", "heatmap"):
         raise NotLogged(
             f"a neural run has no figure of kind '{kind}': leave the kind out. "
             "The command 'bandits plot' also has --kind overview or pictures"
@@ -141,9 +148,16 @@ def draw(
             f"unknown kind of figure '{kind}'.{did_you_mean(kind, KINDS)} Choose from: {', '.join(KINDS)}."
         )
 
+    if kind != "heatmap" and against is not None:
+        if len(split_axes(against)) != 1:
+            raise BadParameter(f"against takes one parameter, got {against!r}: for two, choose the kind 'heatmap'")
+        (against,) = split_axes(against)
+
     if isinstance(opened, NeuralLog):
         trial_log = opened.relabel(labels) if labels else opened
-        opened = MetricLog(trial_log, choose_metrics(trial_log, column, curves=against is None), at)
+        opened = MetricLog(
+            trial_log, choose_metrics(trial_log, column, curves=kind == "regret" and against is None), at
+        )
         column = labels = None
         over = "none"
 
@@ -158,14 +172,15 @@ def draw(
             raise BadParameter(
                 f"{name} does not apply to a figure of kind '{kind}': it is for {', '.join(accepting_kinds)}"
             )
-    if not bound and kind in ("ratio", "constant", "allocation", "graph"):
+    if not bound and kind in ("ratio", "constant", "graph"):
         raise NotLogged(f"a figure of kind '{kind}' compares with the bound, so it cannot be drawn without")
 
     axes = AxisOptions.from_arguments(xlabel, ylabel, xlim, ylim, share)
     if (kind, column, against) == ("regret", "optimal", None):
         axes = axes.convert_per_cent()
 
-    if over == "auto" and (kind in SINGLE_INSTANCE_KINDS or is_instance_axis(opened.cells, against)):
+    has_instance_axis = any(is_instance_axis(opened.cells, name) for name in split_axes(against))
+    if over == "auto" and (kind in SINGLE_INSTANCE_KINDS or has_instance_axis):
         over = "none"
     opened = opened._view(over, environments, labels)
     if kind in ("difference", "distribution"):  # these rank the agents
@@ -175,7 +190,7 @@ def draw(
     elif bound != "all":
         opened = opened._without_weaker_bounds()
 
-    with using(style, width, math=math, ax=ax, cuts=not axes.sets_height):
+    with using(style, width, math=math, ax=ax, cuts=not axes.sets_height, panels_per_row=panels_per_row):
         looks = () if colours is None else choose_looks(opened, colours)
         if looks and (kind == "learner_curves" or (column and count_logged_arms(opened, column))):
             looks = ()  # here, colours stand for bandits or arms
@@ -203,6 +218,7 @@ def kinds_for(opened: Log) -> list[str]:
     fits["learners"] = fits["learner_curves"] = any(cell.learners > 1 for cell in opened.cells)
     fits["cost"] = any(opened.logs(cell, column) for cell in opened.cells for column in COMPARATORS)
     fits["graph"] = any(map(_has_named_nodes, opened.cells))  # other feedback graphs are drawn on request
+    fits["heatmap"] = False  # the user has to choose its axes
     fits["constant"] = has_many_bounds(opened)
     if all(cell.instances for cell in opened.cells):
         fits |= dict.fromkeys(SINGLE_INSTANCE_KINDS, False)

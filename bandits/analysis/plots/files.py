@@ -14,6 +14,7 @@ from ...io.store.outputs import open_output
 from ..results.log import Log, load_quietly, load_regret
 from ..results.trial_log import NeuralLog
 from .draw import draw, kinds_for, list_kinds_accepting
+from .kinds.heatmap import split_axes
 from .style import STYLES, using
 
 if TYPE_CHECKING:
@@ -74,7 +75,7 @@ def save(
         style: As for `draw`.
         width: As for `draw`.
         choices: The other choices of `draw`: agents, environments, log, band, at, reference, against, column, labels,
-            math, bound, over, xlabel, ylabel, xlim, ylim, share, colours.
+            math, bound, over, xlabel, ylabel, xlim, ylim, share, colours, panels_per_row.
     """
     return _draw_and_save(load_quietly(place, skip_damaged), place, kind, out, style, width, choices).path
 
@@ -237,13 +238,13 @@ def _resolve_figure_path(
     run: str | Path,
     kind: str,
     out: str | Path | None,
-    against: str | None,
+    against: str | Sequence[str] | None,
     column: str | None,
 ) -> Path:
     """Return the path of a figure: ``out``, a file in that folder, or a file in the run's ``figures`` folder."""
     sweep_suffix = ""
     if against is not None:
-        sweep_suffix = f"-against-{sanitise_file_name(against)}"
+        sweep_suffix = f"-against-{sanitise_file_name('-'.join(split_axes(against)))}"
     if isinstance(log, NeuralLog) and kind == "regret":
         kind = sanitise_file_name(column or "metrics")
     elif column is not None:

@@ -28,6 +28,7 @@ _MAX_VERTICES = 40_000  # bands with more vertices are rasterised, which makes S
 _MAX_DECADES = 8  # with more decades, only some decades get a tick
 _VISIBLE_RISE = 0.03  # share of a panel's height; a curve below it looks flat
 _MIN_TIME_RATIO = 20  # of the ends of a shortened time axis, so that growth like ln t can be seen
+_MIN_HEAD_LETTERS = 6  # in a line above a very narrow panel
 _MIN_HEIGHT = 2.1  # inches of all rows together, in print
 _MIN_PANEL_WIDTH = 2.2  # inches, in print
 _MIN_WIDTH_FOR_THREE = 4.7  # inches; three narrower panels are better than two rows with a hole
@@ -108,7 +109,10 @@ class Grid:
             columns = min(columns, max(1, int(style.width / _MIN_PANEL_WIDTH)))
         rows = math.ceil(n_panels / columns)
         columns = math.ceil(n_panels / rows)  # the fewest columns that keep the number of rows
-        panel_width, panel_height = size or {1: (7.2, 4.1), 2: (5.8, 3.9), 3: (4.7, 3.4), 4: (4.3, 3.1)}[columns]
+        if style.panels_per_row is not None:
+            columns = min(style.panels_per_row, n_panels)
+            rows = math.ceil(n_panels / columns)
+        panel_width, panel_height = size or {1: (7.2, 4.1), 2: (5.8, 3.9), 3: (4.7, 3.4)}.get(columns, (4.3, 3.1))
         if style.width is not None and size is None:
             panel_height = min(panel_height, max(0.5 + 0.55 * style.width / columns, _MIN_HEIGHT / rows))
         elif style.width is not None:
@@ -150,6 +154,7 @@ class Grid:
 
         size = get_style().sizes["head"]
         width = int((get_style().letters(10, "head") * self.figure.get_figwidth() / self.columns - 8) * share)
+        width = max(width, _MIN_HEAD_LETTERS)
         if len(line) <= width:
             text = wrap_text(line, width)
         else:

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ... import checks
 from ...errors import BadParameter, did_you_mean
 from ...text.wording import escape_controls, shorten_text
 from .colours import choose_colour
@@ -63,6 +64,7 @@ class Style:
         axes: The user's own axes to draw into, one for each panel; None for a new figure.
         cuts: Whether an axis may end below the curves of poor agents, with a note in the panel.
         looks: The look of each agent, if the user has fixed some colours.
+        panels_per_row: The user's number of panels in a row; None lets the figure choose.
     """
 
     name: str
@@ -81,6 +83,7 @@ class Style:
     axes: tuple[Any, ...] | None = None
     cuts: bool = True
     looks: tuple[Look, ...] = ()
+    panels_per_row: int | None = None
 
     def get_look(self, i: int) -> Look:
         """Return the look of the i-th agent."""
@@ -131,7 +134,13 @@ def get_style() -> Style:
 
 @contextmanager
 def using(
-    name: str = "default", width: str | None = None, *, math: bool = False, ax: Any = None, cuts: bool = True
+    name: str = "default",
+    width: str | None = None,
+    *,
+    math: bool = False,
+    ax: Any = None,
+    cuts: bool = True,
+    panels_per_row: int | None = None,
 ) -> Iterator[Style]:
     """Draw and save in a style.
 
@@ -141,6 +150,7 @@ def using(
         math: Typeset text between dollar signs as mathematics.
         ax: Axes of matplotlib to draw into, or several.
         cuts: Whether axes may end below the curves of poor agents, if the style allows it.
+        panels_per_row: Number of panels in a row; by default, as many as suit the figure.
 
     Raises:
         BadParameter: There is no such style, or the width is invalid.
@@ -151,6 +161,10 @@ def using(
         raise BadParameter(f"style must be {' or '.join(STYLES)}, got '{name}'.{did_you_mean(name, STYLES)}")
     axes = None if ax is None else _flatten_axes(ax)
     style = replace(STYLES[name], math=math, axes=axes, cuts=cuts and STYLES[name].cuts)
+    if panels_per_row is not None:
+        if axes is not None:
+            raise BadParameter("panels_per_row does not work with ax, whose figure has its layout: give only one")
+        style = replace(style, panels_per_row=checks.count("panels_per_row", panels_per_row, 1))
     if width is not None:
         if style.width is None:
             raise BadParameter(f"width needs style publication, got style '{name}'")

@@ -31,7 +31,7 @@ from ..results.references import select_contenders
 from ..results.several_runs import combine_records
 from ..results.stored_warnings import list_warnings, qualify_verdict
 from ..results.tables import environment_notes, list_assumption_notes, note_zero_regret
-from ..statistics.comparison import Comparison
+from ..statistics.comparison import Comparison, note_rare_failures
 from .about import describe_agents, describe_environment, describe_runs, render_primer
 from .again import render_joint_reproduction, render_reproduction
 from .charts import MOST_AGENTS, chart_data
@@ -247,9 +247,10 @@ def _render_comparisons(pairs: Sequence[Comparison], order: Sequence[str]) -> Ht
     """Return the paired comparisons of an environment: a sentence for a single pair, and otherwise a matrix."""
     if not pairs:
         return Html()
+    caution = join_html(notes(note_rare_failures(pairs)))
     if pairs[0].family == 1:
-        return html("<h3>Paired comparison</h3><p>{line}</p>", line=pairs[0].line)
-    return html("<h3>Paired comparisons</h3>{matrix}", matrix=comparison_matrix(pairs, order))
+        return html("<h3>Paired comparison</h3><p>{line}</p>{caution}", line=pairs[0].line, caution=caution)
+    return html("<h3>Paired comparisons</h3>{matrix}{caution}", matrix=comparison_matrix(pairs, order), caution=caution)
 
 
 def _extend_summary(log: Log, summary: pd.DataFrame, column: str) -> pd.DataFrame:

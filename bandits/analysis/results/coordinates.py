@@ -70,6 +70,10 @@ class Coordinate:
         return _INFINITIES.get(value, value) if isinstance(value, str) else value
 
 
+N_BANDITS = Coordinate("environment", "n_bandits", is_size=True)
+"""The axis M, where no parameter states it. Unlike `SIZES`, it is no column of `Log.parameters`."""
+
+
 def find_size(name: str, owner: str = "") -> Coordinate | None:
     """Return the size with this name or symbol, such as ``n_arms`` or ``K``; None if there is no such size."""
     for size, title in SIZES.items():

@@ -16,7 +16,8 @@ from .cells import CellInfo
 from .families import arrange_sweep, describe_omitted_environments, make_value_index
 from .partial_means import describe_partial_means
 from .records import BandKind, Records
-from .summaries import explain_uncounted_column
+from .running_time import list_task_times, select_timed_cells
+from .summaries import estimate_column, explain_uncounted_column
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -34,7 +35,7 @@ def curves(
         against: A coordinate, as for `pivot`, whose values take the place of the rounds.
         at: With ``against``, the round; by default the horizon.
         column: Log column; the default comes from `Log.column`.
-        band: The kind of band, such as "t", "sd" or "se": see `Band`.
+        band: The kind of band, such as "t", "sd", "se" or "quartiles": see `Band`.
 
     Returns:
         Columns such as t, ucb1, ucb1_low and ucb1_high. Names have only letters, digits, dots, hyphens and underscores,
@@ -61,15 +62,23 @@ def curves(
     else:
         values, rows = arrange_sweep(log.cells, against)
         notes += describe_omitted_environments(log.cells, rows, against)
+        notes += list_task_times(log, select_timed_cells(log, column, band))
         index = make_value_index(values, against.rpartition(".")[2])
         for key, row in rows.items():
-            points[key] = {x: _read_band(log, cell, column, band)[cell.position(at)] for x, cell in row.items()}
+            points[key] = {x: _read_point(log, cell, column, band, at) for x, cell in row.items()}
     for note in notes:
         warn_at_caller(note)
 
     missing = np.full(len(_SUFFIXES), np.nan)
     table = np.hstack([[curve.get(x, missing) for x in index] for curve in points.values()])
     return pd.DataFrame(table, index, _name_columns(list(points), index.name)).reset_index()
+
+
+def _read_point(log: Records, cell: CellInfo, column: str, kind: BandKind, at: int | None) -> FloatArray:
+    """Return the centre, lower end and upper end at one round, (3,)."""
+    if log._is_running_time(cell, column):
+        return np.array([estimate_column(log, cell, column, cell.checkpoint(at), 0.95)[1].mean, np.nan, np.nan])
+    return np.asarray(_read_band(log, cell, column, kind)[cell.position(at)])
 
 
 def _read_band(log: Records, cell: CellInfo, column: str, kind: BandKind) -> FloatArray:

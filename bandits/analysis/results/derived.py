@@ -13,7 +13,8 @@ from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
 from .cells import CellInfo
 
-DERIVED = ("reward_per_round", "average_reward", "simple_regret", "regret_per_learner")
+NORMALISED = {"regret_per_log_t": np.log, "regret_per_sqrt_t": np.sqrt}  # regret is divided by this function of t
+DERIVED = ("reward_per_round", "average_reward", "simple_regret", "regret_per_learner", *NORMALISED)
 
 
 class Derivation(NamedTuple):
@@ -34,6 +35,7 @@ def find_derivation(cell: CellInfo, column: str, is_stored: Callable[[str], bool
     - ``average_reward`` is the mean reward of rounds 1 to t.
     - ``simple_regret``, where no arm is recommended, is the regret of an action drawn uniformly from rounds 1 to t.
     - ``regret_per_learner`` is the group's regret divided by the number of honest learners, whose regret it sums.
+    - ``regret_per_log_t`` is regret / ln t, and NaN in round 1. ``regret_per_sqrt_t`` is regret / √t.
 
     A summarised log has the spread of a metric only if the metric is a multiple of the source column; else the spread
     is NaN.
@@ -58,6 +60,9 @@ def find_derivation(cell: CellInfo, column: str, is_stored: Callable[[str], bool
         return Derivation("reward", lambda total: np.diff(total, prepend=0.0) / rounds)
     if metric == "regret_per_learner":
         return Derivation(f"regret{spread_suffix}", lambda total: total / _count_honest_learners(cell))
+    if metric in NORMALISED and not cell.regret_unknown:
+        divisor = NORMALISED[metric](t)
+        return Derivation(f"regret{spread_suffix}", lambda total: total / np.where(divisor > 0, divisor, np.nan))
     if cell.regret_unknown or is_stored("answer"):
         return None
     return Derivation(f"regret{spread_suffix}", lambda total: total / t)

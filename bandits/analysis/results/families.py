@@ -14,15 +14,17 @@ from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, did_you_mean, warn_at_caller
 from ...shell import shell_quote
+from ...simulation.declaring.classes import SUBCLASS_REMEDY
 from ...text.labels import format_values
 from .cells import CellInfo, name_kind
-from .coordinates import Coordinate, find_size, is_number, list_coordinates, make_value_key, sort_values
+from .coordinates import N_BANDITS, Coordinate, find_size, is_number, list_coordinates, make_value_key, sort_values
 from .family_rule import find_shared_title, label_families, spans_values
 from .grouping import group_by
 from .horizons import label_without_horizon
 from .identification import warn_of_default_ranking
 from .partial_means import describe_partial_means
 from .records import Records
+from .running_time import list_task_times, select_timed_cells
 from .summaries import explain_uncounted_column
 
 if TYPE_CHECKING:
@@ -92,7 +94,8 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
         cells: The cells.
         target: ``environment.gap`` or ``agent.c``, or with a registered name in front, as for ``Experiment.sweep``.
             The name alone is enough if only one swept parameter has that name. Sizes need no parameter:
-            ``horizon``, ``n_arms``, ``n_learners`` and ``n_features``, or T, K, N and d.
+            ``horizon``, ``n_arms``, ``n_learners`` and ``n_features``, or T, K, N and d. M is the number of bandits,
+            unless a parameter has that name.
 
     Raises:
         BadParameter: There is no such parameter, or it takes one value only.
@@ -120,7 +123,7 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     Args:
         log: The log of the run.
         against: A parameter, such as ``environment.gap``, ``agent.c`` or ``ucb1.c``; or ``horizon``, ``n_arms``,
-            ``n_learners`` or ``n_features``, which may be written T, K, N and d.
+            ``n_learners`` or ``n_features``, which may be written T, K, N and d; or M, the number of bandits.
         at: Round, which must be a checkpoint; by default the horizon.
         column: Log column; the default comes from `Log.column`.
 
@@ -140,7 +143,8 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
         return float(evidence.mean()) if len(evidence) else math.nan
 
     means = [[compute_mean(row.get(value)) for value in values] for row in rows.values()]
-    for line in (*describe_omitted_environments(log.cells, rows, against), *describe_partial_means(log, column, at)):
+    notes = [*describe_omitted_environments(log.cells, rows, against), *describe_partial_means(log, column, at)]
+    for line in (*notes, *list_task_times(log, select_timed_cells(log, column))):
         warn_at_caller(line)
     index = pd.MultiIndex.from_tuples(rows, names=[name_kind(log.cells, kind) for kind in ("environment", "agent")])
     return pd.DataFrame(means, index=index, columns=make_value_index(values, against))
@@ -227,6 +231,9 @@ def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
 
     swept = list_swept_coordinates(cells)
     parameters = [axis for axis in swept if not axis.is_size]
+    if target == "M" and not any(name.endswith(".M") for name in by_target) and name_kind(cells, "agent") == "agent":
+        named = (axis for axis in parameters if axis.path.rpartition(".")[2] == N_BANDITS.path)
+        return next(named, N_BANDITS)
     matches = [axis for axis in parameters if axis.path == target]
     if not matches:
         matches = [
@@ -242,10 +249,17 @@ def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
         names = [axis.path for axis in swept]
     elif size := find_size(target.removeprefix("environment.")):
         return size
+    remedy = ""
+    if any(axis.kind == "environment" and _is_matrix(axis.read(cell)) for axis in parameters for cell in cells):
+        remedy = f" If a matrix is built from {target}, {SUBCLASS_REMEDY}."
     raise BadParameter(
         f"no {owners} of this run has the parameter '{target}'.{did_you_mean(target, [*names, *by_target])} "
-        f"Those that vary: {', '.join(names) or 'none'}."
+        f"Those that vary: {', '.join(names) or 'none'}.{remedy}"
     )
+
+
+def _is_matrix(value: object) -> bool:
+    return isinstance(value, list) and any(isinstance(row, list) for row in value)
 
 
 def _prefer_size(cells: Sequence[CellInfo], parameter: Coordinate) -> Coordinate:

@@ -22,11 +22,12 @@ from ..statistics.intervals import cap_by_p_values, chance_of_least_mean, share_
 from ..statistics.sequential import judge
 from ..statistics.significance import find_common_indices, gaps
 from .cells import CellInfo, by_environment, read_facts
+from .derived import NORMALISED
 from .goals import attach_goals, choose_criterion
 from .horizons import group_rivals
 from .identification import choose_ranking, describe_undecided, select_best_arm_cells
 from .partial_means import find_partial_means, select_ranked_cells
-from .records import REWARDS, Records
+from .records import ONLY_A_MEAN, REWARDS, SECONDS, Records
 from .summaries import explain_uncounted_column, frame
 
 if TYPE_CHECKING:
@@ -358,7 +359,7 @@ def select_comparable(log: Records, cells: list[CellInfo], column: str) -> list[
     Regret and reward exclude agents that stop early, whose totals stop growing, unless all agents do. Communication
     costs exclude agents that share rewards outside the network, which need no messages.
     """
-    if column in ("regret", "regret_per_learner", *REWARDS):
+    if column in ("regret", "regret_per_learner", *NORMALISED, *REWARDS):
         stopping_keys = {cell.key for cell in select_best_arm_cells(log, cells)}
         return [cell for cell in cells if cell.key not in stopping_keys] or cells
     return [cell for cell in cells if not explain_uncounted_column(log, cell, column)]
@@ -386,6 +387,8 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
 
 def _read_units(log: Records, cell: CellInfo, column: str, t: int) -> tuple[IntArray, FloatArray]:
     """Return the numbers and values of a cell's replications, blocks or instances."""
+    if column == SECONDS:
+        raise NotLogged(ONLY_A_MEAN)
     return log.evidence(cell, column, t) if cell.block > 1 else log.values(cell, column, t)
 
 
@@ -406,6 +409,8 @@ def _find_common_round(cells: Sequence[CellInfo], at: int | None) -> int:
 
 
 def _read_sample(log: Records, cell: CellInfo, column: str, t: int) -> Sample:
+    if column == SECONDS:
+        raise NotLogged(ONLY_A_MEAN)
     numbers, values = log.evidence(cell, column, t)
     if cell.block > 1:
         blocks = f"{count(len(values), 'block')} of {count(cell.block, 'replication')}"

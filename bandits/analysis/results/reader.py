@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 import numpy as np
@@ -20,7 +20,7 @@ from ...io.store.run_folder import RunFolder
 from ...numerics.arrays import FloatArray, IntArray
 from ...simulation.cells.instances import BOUND_COLUMN
 from .cells import CellInfo, expand_instances
-from .derived import Derivation, find_derivation
+from .derived import NORMALISED, Derivation, find_derivation
 
 MAX_CACHED = 2**26  # numbers in memory, 512 MB
 
@@ -35,6 +35,7 @@ class Reader:
 
     Attributes:
         damaged: Damaged files skipped so far.
+        cells: All cells of the log.
     """
 
     def __init__(
@@ -46,6 +47,7 @@ class Reader:
         self.folders = list(folders)
         self.skip_damaged = skip_damaged
         self.damaged: list[str] = []
+        self.cells: Sequence[CellInfo] = ()
         self._tables = tables or {}
         self._checked_runs = set[tuple[str, str]]()
         self._has_column: dict[tuple[str, str], bool] = {}
@@ -167,7 +169,13 @@ class Reader:
         return numbers, np.array(list(means.values())).reshape(numbers.size, cell.checkpoints.size)
 
     def _find_derivation(self, cell: CellInfo, column: str) -> Derivation | None:
+        if column in NORMALISED and column in self._stored_columns:  # a user's column keeps its meaning in all cells
+            return None
         return find_derivation(cell, column, partial(self._is_stored, cell))
+
+    @cached_property
+    def _stored_columns(self) -> set[str]:
+        return {name for cell in self.cells if (schema := self._read_schema(cell)) for name in schema.names}
 
     def _is_stored(self, cell: CellInfo, column: str) -> bool:
         key = (cell.key, column)

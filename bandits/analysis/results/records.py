@@ -36,6 +36,11 @@ from .reader import Reader
 
 COLUMNS_NEEDING_MEANS = ("regret", "optimal", "simple_regret", "regret_per_learner")  # need the means of the arms
 REWARDS = ("reward", "reward_per_round", "average_reward")
+SECONDS = "seconds"  # the running time: see `running_time`
+ONLY_A_MEAN = (
+    "seconds is measured once for all rounds and replications, so it has no curve, spread or test: use the table "
+    "'paper', or draw it against a parameter"
+)
 
 
 @dataclass(frozen=True)
@@ -55,7 +60,8 @@ class Curve:
     replications: int
 
 
-BandKind = Literal["t", "normal", "bootstrap", "sd", "se", "median", "quantiles"]
+BandKind = Literal["t", "normal", "bootstrap", "sd", "se", "median", "quantiles", "quartiles"]
+RANGE_BANDS = ("quantiles", "quartiles")  # the median, and a range of single replications
 
 
 @dataclass(frozen=True)
@@ -66,9 +72,10 @@ class Band:
         t: Rounds, (C,).
         middle, low, high: The curve and the ends of the interval, each (C,).
         kind: "t", "normal" or "bootstrap" (mean with its confidence interval), "median" (with its confidence
-            interval), "quantiles" (median, and the range that contains this share of single replications), or "sd" or
-            "se" (mean ± one standard deviation of single replications, or one standard error of the mean).
-        level: Level of the interval at each round. "sd" and "se" do not use it.
+            interval), "quantiles" (median, and the range that contains this share of single replications), "quartiles"
+            (median, and the 25 to 75 % range), or "sd" or "se" (mean ± one standard deviation of single replications,
+            or one standard error of the mean).
+        level: Level of the interval at each round. "quartiles", "sd" and "se" do not use it.
         replications: Number of replications.
     """
 
@@ -92,6 +99,7 @@ class Records:
         self.cells = list(cells)
         self._reader = reader
         self._whole = list(whole) or self.cells  # all cells of the run, before any selection
+        reader.cells = reader.cells or self._whole
 
     @property
     def agent_labels(self) -> list[str]:
@@ -175,19 +183,27 @@ class Records:
         Raises:
             NotLogged: No cell has such a column, or the column does not have one value per round.
         """
-        if facts.block > 1:
+        if facts.block > 1 and column != SECONDS:
             column = f"{column}_quantile"
         return self._read(facts, column, at)
 
     def singles(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return `values` of single replications; refuse a metric of which a summarised log has only the mean."""
+        _check_quantity(column)
         numbers, values = self.values(facts, column, at)
         if facts.block > 1 and values.size and np.isnan(values).all():
             raise NotLogged(f"a summarised log has only the mean of {column}: run with --log full for its spread")
         return numbers, values
 
+    def _is_running_time(self, cell: CellInfo, column: str) -> bool:
+        """Return whether a column is the running time, whose mean stands in for each replication."""
+        return column == SECONDS
+
     def _read(self, cell: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
         """Read a column as logged, without substituting quantiles or pseudo-values."""
+        if column == SECONDS and at == cell.horizon:
+            numbers = self._reader.values(cell, "reward", at)[0]
+            return numbers, np.full(len(numbers), cell.seconds)
         _check_quantity(column)
         if (
             cell.regret_unknown
@@ -308,7 +324,7 @@ class Records:
             curve = self.curve(facts, column)
             low, high = curve.mean - curve.sd, curve.mean + curve.sd
             return Band(curve.t, curve.mean, low, high, kind, level, curve.replications)
-        if kind == "quantiles":
+        if kind in RANGE_BANDS:
             values = Margins(self.singles(facts, column)[1])
         else:
             values = self.margins(facts, column)
@@ -458,6 +474,8 @@ def fit_slopes(cell: CellInfo, decades: float, values: FloatArray) -> FloatArray
 
 def _check_quantity(column: str) -> None:
     """Refuse columns of the log that have no mean over replications."""
+    if column == SECONDS:
+        raise NotLogged(ONLY_A_MEAN)
     if column == "pulls":
         raise NotLogged("pulls has one value for each arm: use Log.allocation or 'bandits plot --kind allocation'")
     if column in ("replication", "t", "learner"):
@@ -470,8 +488,9 @@ def band_of(t: IntArray, values: FloatArray | Margins, kind: BandKind = "t", lev
     margins = values if isinstance(values, Margins) else Margins(values)
     values = margins.values
 
-    if kind == "quantiles":
-        low, middle, high = quantiles(values, ((1 - level) / 2, 0.5, (1 + level) / 2))
+    if kind in RANGE_BANDS:
+        share = 0.5 if kind == "quartiles" else level
+        low, middle, high = quantiles(values, ((1 - share) / 2, 0.5, (1 + share) / 2))
     elif kind == "median":
         (middle,) = quantiles(values, (0.5,))
         low, high = quantile_interval(values, 0.5, level)

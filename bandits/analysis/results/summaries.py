@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ...errors import BadParameter, UnknownName
+from ...errors import BadParameter, UnknownName, warn_at_caller
 from ...io.store.outline import last_decades
 from ...numerics.arrays import FloatArray
 from ...registry import lookup
@@ -23,7 +23,8 @@ from ..statistics.intervals import (
 from .cells import CellInfo, by_environment
 from .goals import choose_criterion
 from .identification import choose_ranking, compute_answered_share
-from .records import Records, fit_slopes
+from .records import SECONDS, Records, fit_slopes
+from .running_time import list_task_times
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -114,14 +115,14 @@ def summary_rows(
         values, interval = estimate_column(log, cell, column, t, level, method)
         lower_bound = cell.bound if column == "regret" else None
         bound = NAN if lower_bound is None else cell.bound_at(t)
-        median = float(np.median(values)) if len(values) else NAN
+        median = float(np.median(values)) if len(values) and column != SECONDS else NAN
         row = _get_label_columns(cell) | {
             "t": t,
             "replications": cell.block * len(values),
             column: float(interval.mean),
             "low": float(interval.low),
             "high": float(interval.high),
-            "sd": _compute_sd(log, cell, column, t, values),
+            "sd": compute_replication_sd(log, cell, column, t, values),
             "median": median,
         }
 
@@ -177,6 +178,8 @@ def estimate_column(
 ) -> tuple[FloatArray, Interval]:
     """Return a column's values at round t, and the mean with its interval; NaN if the column does not apply."""
     values = log.values(cell, column, t)[1]
+    if log._is_running_time(cell, column):
+        return values, mean_interval(values[:1], level, method)
     if not (len(values) or log.logs(cell, column)):  # only other cells log the column
         values = np.full(len(log.values(cell, "reward", t)[0]), NAN)
     elif column in SENT and explain_uncounted_messages(cell, values) is not None:
@@ -186,8 +189,10 @@ def estimate_column(
     return values, mean_interval(values, level, method)
 
 
-def _compute_sd(log: Records, cell: CellInfo, column: str, t: int, values: FloatArray) -> float:
-    """Return the standard deviation of single replications at one round."""
+def compute_replication_sd(log: Records, cell: CellInfo, column: str, t: int, values: FloatArray) -> float:
+    """Return the standard deviation of single replications at one round, given the values of `estimate_column`."""
+    if log._is_running_time(cell, column):
+        return NAN
     if cell.block > 1 and np.isfinite(values).all():
         return float(log.curve(cell, column).sd[cell.position(t)])
     if len(values) > 1 and np.isfinite(values).all():
@@ -323,7 +328,8 @@ def pareto(
 
     Args:
         log: The log of the run.
-        x: First cost: a log column, or "seconds" (of one core, per replication). More is better for "reward".
+        x: First cost: a log column, or "seconds": the processor time of a replication, including the environment.
+            More is better for "reward".
         y: Second cost; the default comes from `Log.column`.
         at: Round, which must be a checkpoint; by default the horizon. Seconds are always for the whole run.
         level: Confidence level of the intervals.
@@ -341,7 +347,7 @@ def pareto(
         t = cell.checkpoint(at)
         row = _get_label_columns(cell) | {"t": t, "replications": 0}
         for cost in (x, y):
-            if cost == "seconds":
+            if cost == SECONDS:
                 row |= {cost: cell.seconds, f"{cost}_low": NAN, f"{cost}_high": NAN}
                 continue
             values, interval = estimate_column(log, cell, cost, t, level)
@@ -353,9 +359,11 @@ def pareto(
             row["replications"] = cell.block * len(values)
         rows.append(row)
 
+    for line in list_task_times(log, log.cells) if SECONDS in (x, y) else ():
+        warn_at_caller(line)
     criteria = [choose_criterion(log.cells, cost) for cost in (x, y)]
     for criterion in criteria:
-        if criterion.metric != "seconds":
+        if criterion.metric != SECONDS:
             criterion.warn_of_unknown_goal()
     signs = np.array([criterion.sign for criterion in criteria])
     for environment in by_environment(log.cells):

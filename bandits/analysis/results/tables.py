@@ -21,6 +21,7 @@ from .grouping import group_by
 from .identification import answer_tables, answers, select_best_arm_cells
 from .linear_regret import note_linear_regret
 from .records import Records
+from .running_time import describe_running_time, select_timed_cells
 from .summaries import SENT, summary_rows
 
 if TYPE_CHECKING:
@@ -47,6 +48,7 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
     at = rounds.pop() if len(rounds) == 1 else None
     best_arm = answer_tables(answers(log, at), log) if stopping_keys else []
     notes = [*note_linear_regret(log, column, at), *summary_notes(rows, log.cells)]
+    notes += describe_running_time(log, select_timed_cells(log, column))
     if any(row.get("answered") for row in _to_rows(summary)):
         notes.append("An answer ends its replication, and later rounds add no reward or regret.")
     return [*best_arm, *summary_tables(rows, column, log.cells)], notes

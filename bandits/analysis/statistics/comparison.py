@@ -51,9 +51,10 @@ LARGER_IS_BETTER = frozenset(
 )
 SMALLER_IS_BETTER = frozenset(
     {"regret", "simple_regret", "worst_regret", "error", "lowest", "messages", "bits", "samples", "wrong", "unsolved"}
-    | {"bad_episodes", "episodes_to_solve", "regret_per_learner"}
+    | {"bad_episodes", "episodes_to_solve", "regret_per_learner", "regret_per_log_t", "regret_per_sqrt_t"}
 )
 MAX_VECTORISED_REPLICATIONS = 10_000  # with more replications, one test at a time is as fast, and needs less memory
+FEW_REPLICATIONS = 50  # from here on, only failures in fewer than 6 % of the replications are likely to go unseen
 
 
 @dataclass(frozen=True)
@@ -297,6 +298,22 @@ class Gain:
     high: float
     p: float
     separated: bool
+
+
+def note_rare_failures(pairs: Sequence[Comparison]) -> list[str]:
+    """Return a line if a small sample separates a pair: no test sees a failure that is not in the sample.
+
+    The line has the upper 95 % confidence limit of the probability of an event that n replications do not show.
+    """
+    countable = [pair for pair in pairs if pair.when or pair.unit == "instance" or not pair.pairs]  # no blocks or logs
+    smallest = min((pair for pair in countable if pair.separated), key=lambda pair: pair.replications, default=None)
+    if smallest is None or smallest.replications >= FEW_REPLICATIONS:
+        return []
+    probability = 1 - 0.05 ** (1 / smallest.replications)
+    return [
+        f"Caution: {count(smallest.replications, smallest.unit)} can miss rare failures. A failure in up to "
+        f"{100 * probability:.0f} % of all {smallest.unit}s may go unseen, and could reverse a verdict."
+    ]
 
 
 def reference_of(pairs: Sequence[Comparison]) -> str | None:

@@ -13,6 +13,11 @@ from typing import Any
 from ..memo import memoised
 from .hints import split_union
 
+SUBCLASS_REMEDY = (
+    "register a subclass of the built-in class that takes your parameter: see 'A noise matrix from one number' in "
+    "side-observations.md"
+)
+
 
 @memoised
 def read_parameters(target: Any) -> dict[str, inspect.Parameter]:

@@ -22,7 +22,7 @@ from ...io.plugins.callables import Code, Reference
 from ...registry import Entry
 from ..delays.schedule import Arrivals
 from ..value_copies import copy_value
-from .classes import list_inherited_parameters, read_parameters, read_type_hints
+from .classes import SUBCLASS_REMEDY, list_inherited_parameters, read_parameters, read_type_hints
 from .hints import asks_for_list, asks_for_tuple, coerce_value
 from .typed_values import Form, Typed, join_value, list_forms, list_references, split_value
 from .values import to_json_data, to_plain_data
@@ -241,6 +241,8 @@ def _describe_unknown(entry: Entry, name: str, accepted: list[str]) -> BadParame
     advice = f"It has: {', '.join(accepted) or 'none'}."
     if name in inspect.signature(entry.target).parameters.keys() - {"problem", "streams"}:
         advice = f"Write it after a star, as in __init__(self, ..., *, {name}): parameters are keyword-only."
+        if entry.kind == "environment" and inspect.isfunction(entry.target):
+            advice += f" In place of a function that returns environment(...), {SUBCLASS_REMEDY}."
     message = f"{entry.kind} '{entry.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {advice}"
     return BadParameter(message, parameter=name)
 

@@ -15,10 +15,12 @@ from ...numerics.streams import Streams
 from ...protocol import Agent, Environment, Problem, method
 from ...registry import lookup
 from ..checking.observation_checks import check_noise_matrix
+from ..declaring.classes import SUBCLASS_REMEDY
 from ..plain.forms import accepts_arguments, has_plain_methods
 from ..specs import Spec
 
 REMEDY = "For a class that plays one replication, let the constructor take rng, not streams"
+_FUNCTION_REMEDY = f"In place of a function that returns environment(...), {SUBCLASS_REMEDY}"
 _NEEDS_BATCHED_METHODS = "needs act(t, context) and update(t, action, feedback) for all replications at once"
 
 
@@ -34,6 +36,8 @@ def build_batched_environment(spec: Spec, streams: Streams) -> Environment:
         entry = lookup("environment", spec.name)
         if error.__cause__ is None or "streams" in inspect.signature(entry.target).parameters:
             raise
+        if inspect.isfunction(entry.target):
+            raise BadParameter(f"environment {spec.label} is a function without streams. {_FUNCTION_REMEDY}") from error
         raise BadParameter(f"{error}. {REMEDY}") from error
     check_environment(spec, environment)
     return environment
@@ -43,6 +47,8 @@ def check_environment(spec: Spec, environment: Environment) -> None:
     """Raise `BadParameter` unless an environment has a problem, and methods for all replications at once."""
     if spec.built_in:  # the contract tests have checked it
         return
+    if isinstance(environment, Spec):
+        raise BadParameter(f"environment {spec.label} returns a declaration. {_FUNCTION_REMEDY}")
     if not isinstance(getattr(environment, "problem", None), Problem):
         raise BadParameter(f"environment {spec.label} has no attribute 'problem' of type Problem. {REMEDY}")
     for name, arguments in (("step", ("t", "action")), ("observe", ("t",))):

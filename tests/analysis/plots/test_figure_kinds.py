@@ -317,7 +317,7 @@ def test_regret_figure_draws_the_band_of_the_log(log, band):
     (cell,) = log.select(["thompson_gaussian"], [WIDE]).cells
     expected = log.band(cell, "t" if band == "none" else band)
     assert find_line(axes, "thompson_gaussian").get_ydata() == pytest.approx(expected.middle)
-    assert ("Median" if band in ("median", "quantiles") else "Mean") in figure.get_suptitle()
+    assert ("Median" if band in ("median", "quantiles", "quartiles") else "Mean") in figure.get_suptitle()
     if band == "none":
         assert not axes.collections
         assert "bands" not in figure.get_suptitle()

@@ -13,9 +13,10 @@ from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray
 from ....text.labels import format_values
 from ...results.cells import name_quantities
-from ...results.coordinates import SIZES, make_value_key, sort_values
+from ...results.coordinates import N_BANDITS, SIZES, make_value_key, sort_values
 from ...results.families import Families, Point, families, format_sweep_values
 from ...results.identification import warn_of_default_ranking
+from ...results.running_time import describe_running_time, select_timed_cells
 from ...results.tables import environment_notes
 from ...results.views import LogView
 from ...statistics.crossed import Margins
@@ -80,6 +81,9 @@ def draw_against(
     warn_of_default_ranking(selection, "regret" if ratio else column)
     column = "regret" if ratio else selection.column(column)
     selection, notes = select_drawable(selection, column, at)
+    if timed := select_timed_cells(selection, column, band):
+        band = "none"
+        notes += describe_running_time(selection, timed)
     sweep = _set_none_apart(families(selection.cells, parameter))
     points = [point for point in sweep.points if sweep.kind == "agent" or point.has_position]
     unswept_points = [point for point in sweep.points if sweep.kind == "environment" and not point.has_position]
@@ -128,11 +132,6 @@ def draw_against(
     if ratio:
         bounds = [mark_conjecture(UNIT_RATIO_LABEL, cells)]
         subject += " over the asymptotic lower bound"
-    x_label = sweep.parameter.rpartition(".")[2]
-    if sweep.is_size:
-        x_label = SIZES[sweep.parameter]
-    elif not is_neural and x_label == sweep.parameter:
-        x_label += f" of {sweep.owner or f'the {sweep.kind}'}"
 
     grid = Grid.of(panels, [*curves, *bounds])
     panel_plots = {}
@@ -149,10 +148,12 @@ def draw_against(
     log_x, log_y = resolve_log_axes(log, default_log_axes)
     for name, panel in grid.panels.items():
         panel_plots[name].scale_axes(log_x, log_y)
+        if len(timed) == len(selection.cells) and panel_plots[name].curves and not log_y:
+            panel.set_ylim(0, 1.08 * panel.dataLim.ymax)
         quantity = name_quantities((point.facts for point in points if point.panel == name), column)
         y_label = "regret / bound" if ratio else quantity
         panel.set_ylabel(plain_text(y_label + round_text))
-        panel.set_xlabel(x_label)
+        panel.set_xlabel(name_sweep_axis(sweep, is_neural))
         if name != quantity and (len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner):
             grid.head(name)
 
@@ -160,6 +161,18 @@ def draw_against(
     sizes = [len(values[cell.key]) * cell.block for cell in cells]
     title = format_band_title(title, band, max(sizes), "bars", cells, min(sizes))
     return grid.finish(title, [*environment_notes(cells), *notes], missing)
+
+
+def name_sweep_axis(sweep: Families, is_neural: bool) -> str:
+    """Return the label of an axis along a sweep, such as "number of arms K" or "c of ucb1"."""
+    name = sweep.parameter.rpartition(".")[2]
+    if name == N_BANDITS.path and not is_neural:
+        return "number of bandits M"
+    if sweep.is_size:
+        return SIZES[name]
+    if is_neural or name != sweep.parameter:
+        return name
+    return f"{name} of {sweep.owner or f'the {sweep.kind}'}"
 
 
 def _set_none_apart(sweep: Families) -> Families:

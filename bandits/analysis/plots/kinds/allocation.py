@@ -1,4 +1,4 @@
-"""Allocation figure: pulls of each suboptimal arm at the horizon, next to the lower bound's optimal allocation."""
+"""Allocation figure: pulls of each arm at the horizon, next to the lower bound's optimal allocation if known."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ....errors import BadParameter, NotLogged
+from ....errors import BadParameter
 from ....numerics.arrays import FloatArray, IntArray
 from ....text.numbers import number
-from ...results.cells import CellInfo
+from ...results.cells import CellInfo, by_environment
 from ...results.log import Log
 from ..bands import SPREAD_BANDS, check_band, format_band_title, summarise_values
-from ..panels import Grid, format_omissions, format_round, require_replications
+from ..panels import Grid, format_round, require_replications
 from ..style import bar_style, get_style, plain_text
 from ..theory import mark_conjecture
 
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 BOUND_LABEL = "bound (asymptotic), c ln T"
 _NAME_WIDTH = 9  # letters in a line below a group of bars
 MAX_ARMS = 10  # with more arms, the minor arms are pooled
+_MAX_ARMS_WITHOUT_BOUND = 25
 _MIN_BAR_WIDTH = 0.05  # inches
 _MAX_FIGURE_WIDTH = 16.0  # inches
 _PANEL_HEIGHT = 2.9  # inches
@@ -38,7 +39,7 @@ class _Group:
 
     name: str
     arms: IntArray
-    optimal_plays: float
+    optimal_plays: float = np.nan
 
 
 def draw_allocation(
@@ -51,13 +52,14 @@ def draw_allocation(
 ) -> Figure:
     """Draw how often each suboptimal arm was played, next to the optimal number of plays.
 
-    If there are many arms, the arms with the largest allocation have their own bars, and the rest are pooled.
+    If there are many arms, the arms with the largest allocation have their own bars, and the rest are pooled. Without
+    such an allocation, the figure has all arms, and pools the least played of more than 25.
 
     See `draw` for the options. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: The round was not recorded, ``band`` is wrong, or there is no such agent or environment.
-        NotLogged: The run did not record pulls, or no environment's bound says which plays it asks for.
+        NotLogged: The run did not record pulls.
         RunFolderError: No replication is finished yet.
     """
     check_band(band)
@@ -68,11 +70,14 @@ def draw_allocation(
 
     pulls = {cell.key: opened.pulls(cell, at) for cell in cells}
     require_replications(any(map(len, pulls.values())))
-    groups = {cell.environment: _group_arms(cell, at) for cell in cells}
-    missing = {cell.environment: explain_missing_allocation(cell) for cell in cells if not groups[cell.environment]}
-    panel_names = [name for name, arms in groups.items() if arms]
-    if not panel_names:
-        raise NotLogged(f"there is no allocation to compare with: {format_omissions(missing)}")
+    cells = [cell for cell in cells if len(pulls[cell.key])]
+    environments_cells = by_environment(cells)
+    bounded = {name: _group_arms(group[-1], at) for name, group in environments_cells.items()}
+    groups = {
+        name: bounded[name] or _group_all_arms(group[0], np.mean([pulls[cell.key].mean(axis=0) for cell in group], 0))
+        for name, group in environments_cells.items()
+    }
+    panel_names = list(groups)
 
     labels = selection.agent_labels
     bars_per_group = len(labels) + 1
@@ -85,14 +90,15 @@ def draw_allocation(
     grid = Grid.of(panel_names, [bound_label, *labels], columns, (panel_width, _PANEL_HEIGHT))
 
     for environment, panel in grid.panels.items():
-        panel_cells = [cell for cell in cells if cell.environment == environment and len(pulls[cell.key])]
-        agent_pulls = {cell.agent: pulls[cell.key] for cell in panel_cells}
+        agent_pulls = {cell.agent: pulls[cell.key] for cell in environments_cells[environment]}
         _draw_panel(panel, groups[environment], agent_pulls, labels, selection.colour_order, band, bound_label)
         grid.head(environment)
 
-    quantity = f"plays of suboptimal arms{format_round(cells, at, 'by')}"
+    arms = "suboptimal arms" if all(bounded.values()) else "each arm"
+    quantity = f"plays of {arms}{format_round(cells, at, 'by')}"
     title = format_band_title(quantity, band, max(len(pulls[cell.key]) * cell.block for cell in cells), "whiskers")
-    return grid.finish(title, missing=missing)
+    is_mixed = any(bounded.values()) and not all(bounded.values())
+    return grid.finish(title, ["Panels with a bound leave out the optimal arms"] if is_mixed else [])
 
 
 def _group_arms(cell: CellInfo, at: int | None) -> list[_Group]:
@@ -111,6 +117,18 @@ def _group_arms(cell: CellInfo, at: int | None) -> list[_Group]:
     pooled_arms = np.setdiff1d(arms, single_arms)
     if pooled_arms.size:
         groups.append(_Group(f"{pooled_arms.size} others,\ntogether", pooled_arms, float(optimal[pooled_arms].sum())))
+    return groups
+
+
+def _group_all_arms(cell: CellInfo, plays: FloatArray) -> list[_Group]:
+    """Return a group for each arm, given the arms' mean plays, (K,). If there are many, pool the least played."""
+    n_single = len(plays) if len(plays) <= _MAX_ARMS_WITHOUT_BOUND else _MAX_ARMS_WITHOUT_BOUND - 1
+    single_arms, pooled_arms = np.split(np.argsort(-plays, kind="stable"), [n_single])
+    is_crowded = len(plays) > MAX_ARMS and not cell.arm_names
+    names = {arm: str(arm) if is_crowded else _label_arm(cell, arm) for arm in sorted(single_arms.tolist())}
+    groups = [_Group(name, np.array([arm])) for arm, name in names.items()]
+    if pooled_arms.size:
+        groups.append(_Group(f"{pooled_arms.size} others", pooled_arms))
     return groups
 
 
@@ -144,13 +162,15 @@ def _draw_panel(
 ) -> None:
     """Draw one environment's bars: for each group of arms, a bar for the bound and then a bar for each agent."""
     centres = np.arange(len(groups), dtype=np.float64)
-    width = 1.0 / (len(labels) + 3)
-    left = centres - 0.5 + 1.5 * width
     optimal = np.array([group.optimal_plays for group in groups])
-    panel.bar(left, optimal, width, color="black", label=plain_text(bound_label))
-    panel.hlines(
-        optimal, left + 0.5 * width, centres + 0.5 - width, color="black", linewidth=0.8, linestyle=(0, (2, 2))
-    )
+    has_bound = not np.isnan(optimal).all()
+    width = 1.0 / (len(labels) + (3 if has_bound else 1))
+    left = centres - 0.5 + (1.5 * width if has_bound else 0.0)  # the position before the first agent's bar
+    if has_bound:
+        panel.bar(left, optimal, width, color="black", label=plain_text(bound_label))
+        panel.hlines(
+            optimal, left + 0.5 * width, centres + 0.5 - width, color="black", linewidth=0.8, linestyle=(0, (2, 2))
+        )
 
     agent_positions: list[FloatArray] = []
     agent_means: list[FloatArray] = []
@@ -174,8 +194,8 @@ def _draw_panel(
     positions = np.concatenate(agent_positions)
     means = np.concatenate(agent_means)
     errors = np.concatenate(agent_errors, axis=1)
-    top = _choose_axis_top(optimal, means, errors[1])
-    if not get_style().cuts:
+    top = _choose_axis_top(optimal, means, errors[1]) if has_bound else 1.0
+    if not (has_bound and get_style().cuts):
         top = max(top, 1.04 * float((means + np.nan_to_num(errors[1])).max()))
     panel.set_ylim(0, top)
 
@@ -190,8 +210,10 @@ def _draw_panel(
     panel.set_xlim(-0.5, len(groups) - 0.5)
     panel.set_xticks(centres, [group.name for group in groups])
     panel.tick_params(axis="x", length=0)
+    if len(groups) > MAX_ARMS:
+        panel.tick_params(axis="x", labelrotation=90)
     panel.grid(axis="x", visible=False)
-    panel.set_ylabel("plays")
+    panel.set(xlabel="arm" if len(groups) > MAX_ARMS else "", ylabel="plays")
 
 
 def _group_plays(pulls: IntArray, groups: list[_Group]) -> IntArray:

@@ -143,7 +143,7 @@ def _compute_difference_band(run_log: Log, cell: CellInfo, reference_cell: CellI
             "or quantiles"
         )
 
-    read = run_log.values if kind in ("quantiles", "sd") else run_log.evidence
+    read = run_log.values if kind in SPREAD_BANDS and kind != "median" else run_log.evidence
     replications, values = read(cell, column)
     other_replications, other_values = read(reference_cell, column)
     common, i, j = np.intersect1d(replications, other_replications, assume_unique=True, return_indices=True)

@@ -127,7 +127,7 @@ def _draw_panel(
         bottom = None if "y" in log else 0
         panel.set(ylabel="% optimal action", ylim=(bottom, 1.02))
         panel.yaxis.set_major_formatter(lambda share, _: f"{100 * share:g}")
-    grows_like_log = column == "regret" and is_stationary(cells[0].bound)
+    grows_like_log = column == "regret_per_log_t" or (column == "regret" and is_stationary(cells[0].bound))
     log_t, log_y = resolve_log_axes(log, "x" if grows_like_log else "")
     if log_t:
         rounds = rounds[rounds > 0]

@@ -15,9 +15,9 @@ from ....errors import NotLogged
 from ....text.labels import split
 from ....text.wording import join_first_names, join_names
 from ...statistics.comparison import Sample, compare_samples
-from ...statistics.intervals import mean_interval
 from ..cells import CellInfo
 from ..grouping import group_by
+from ..records import BandKind, band_of
 from ..results_table import METHODS_BY_TASKS, Result, ResultsTable, table
 from ..stored_warnings import list_warnings
 from .claims import group_by_task
@@ -39,7 +39,14 @@ def has_column_per_task(log: TrialRecords) -> bool:
 
 
 def tabulate_trials(
-    log: TrialRecords, against: str | None, at: int | None, *, column: str | None, level: float, label: str | None
+    log: TrialRecords,
+    against: str | None,
+    at: int | None,
+    *,
+    column: str | None,
+    level: float,
+    label: str | None,
+    band: str = "t",
 ) -> ResultsTable:
     """Return the table that `NeuralLog.table` describes."""
     if is_by_task := against is None and has_column_per_task(log):
@@ -48,7 +55,7 @@ def tabulate_trials(
         view = _view_tasks(log, column, at)
     else:
         view = MetricLog(log, choose_metrics(log, column), at)
-    results = table(view, against, at, level=level, label=label)
+    results = table(view, against, at, level=level, label=label, band=band)
 
     variants = log.variants(at)
     cells = cast(list[MetricCell], view.cells)
@@ -59,7 +66,7 @@ def tabulate_trials(
             results = _add_note(results, f"Chosen for each task: {join_names(omitted, 'and')}.")
     if against is None and len(results.columns) > 1 and _is_benchmark(cells):
         rows = list(group_by(cells, lambda cell: cell.agent).values())
-        results = _add_trainable(log, _add_average(log, results, rows, at, level), rows)
+        results = _add_trainable(log, _add_average(log, results, rows, at, level, band), rows)
 
     names = name_variants(variants)
     failed = [" on ".join(filter(None, (names[v.key], _name_task(v)))) for v in variants if log.has_failed(v)]
@@ -116,7 +123,12 @@ def _is_benchmark(cells: Sequence[MetricCell]) -> bool:
 
 
 def _add_average(
-    log: TrialRecords, results: ResultsTable, rows: Sequence[Sequence[MetricCell]], at: int | None, level: float
+    log: TrialRecords,
+    results: ResultsTable,
+    rows: Sequence[Sequence[MetricCell]],
+    at: int | None,
+    level: float,
+    band: str,
 ) -> ResultsTable:
     """Add the mean of the columns. Its interval is over the averages of single seeds, which tasks share."""
     directions = {cell.better for row in rows for cell in row}
@@ -133,8 +145,8 @@ def _add_average(
         if all(math.isfinite(entry.mean) and not entry.partial for entry in entries):
             averages[name] = Result(fmean(entry.mean for entry in entries))
             if sample := _average_seeds(log, row, at):
-                interval = mean_interval(sample.values, level)
-                averages[name] = replace(averages[name], half_width=float(interval.high - interval.low) / 2)
+                ends = band_of(sample.replications, sample.values, cast(BandKind, band), level)
+                averages[name] = replace(averages[name], half_width=float(ends.high - ends.low) / 2)
             if not row[0].variant.first.control:
                 contenders[name] = sample
 
