@@ -174,10 +174,13 @@ def forget_outdated_code() -> None:
 
 @cache
 def _register_type() -> None:
-    """Register `Compiled`, vectors and call tables with numba, through numba's public interface."""
+    """Register `Compiled`, vectors and call tables with numba. Only call tables need numba's private names."""
     from numba.extending import typeof_impl
 
-    from . import entry_code, vector_code  # noqa: F401 - they register
+    from . import vector_code  # noqa: F401 - it registers
+
+    with optional("calling kernels by their address"):
+        from . import entry_code  # noqa: F401 - it registers
 
     typeof_impl.register(Compiled, lambda function, context: typeof_impl(function._for_kernels, context))
 

@@ -9,11 +9,14 @@ import numpy as np
 import pytest
 from numba.core import compiler, cpu
 
+from bandits import register_agent, simulate
 from bandits.cli import doctor
+from bandits.errors import AdviceWarning
 from bandits.numerics import kernel_cache, numba_internals, pipeline
 from bandits.numerics.compiled import Compiled
 from bandits.numerics.kernels import inline, kernel
 from bandits.scheduler.worker import _exit_on_timeout
+from bandits.simulation.compiler import option
 
 
 @pytest.fixture(autouse=True)
@@ -133,3 +136,67 @@ def test_kernels_compile_without_private_names_and_doctor_reports_the_loss(lost,
 
 def test_unknown_numba_option_is_dropped():
     assert Compiled(lambda x: x + 1, forceinline=False, _gone=True)(1) == 2
+
+
+def test_compiled_class_plays_in_python_if_the_compiler_cannot_be_imported(lost, monkeypatch):
+    @register_agent("second_arm", compiled=True)
+    class SecondArm:
+        def select_arm(self):
+            return 1
+
+        def update(self, arm, reward):
+            pass
+
+    monkeypatch.setitem(sys.modules, "bandits.simulation.compiler.playing", None)
+    monkeypatch.setattr(option, "_can_load_compiler", option._can_load_compiler.__wrapped__)  # without its cache
+
+    with pytest.warns(AdviceWarning, match="second_arm plays in Python.*install an older numba"):
+        log = simulate("bernoulli(means=[0.75, 0.5])", "second_arm", horizon=20, replications=2)
+
+    assert log.summary().regret[0] == 20 * 0.25
+    assert "compiling plain classes" in lost
+
+
+WITHOUT_A_NAME = """
+import importlib, sys, types
+from numba.core.registry import cpu_target
+
+cpu_target.target_context.refresh()  # numba itself has imported all that it needs
+for module, name in (argument.split(":") for argument in sys.argv[1:]):
+    copy = types.ModuleType(module)  # numba's own functions keep the name, as they would keep a new name
+    vars(copy).update(vars(importlib.import_module(module)))
+    delattr(copy, name)
+    sys.modules[module] = copy
+
+from bandits import register_agent, simulate
+
+@register_agent("alternating", compiled=bool(sys.argv[1:]))
+class Alternating:
+    def __init__(self):
+        self.rewards = [0.0, 0.0]
+
+    def select_arm(self):
+        return int(self.rewards[1] < self.rewards[0])
+
+    def update(self, arm, reward):
+        self.rewards[arm] += reward
+
+coins = "bernoulli(means=[0.2, 0.6])"
+print(simulate(coins, "alternating", horizon=50, replications=4).summary().regret[0])
+print(simulate(coins, "ucb1", horizon=20_000, replications=200).summary().regret[0])  # in the compiled loop
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["numba.core.imputils:fix_returning_optional", "numba.cpython.listobj:ListInstance"])
+def test_runs_give_the_same_regret_without_an_imported_private_name(tmp_path, name):
+    (tmp_path / "study.py").write_text(WITHOUT_A_NAME)
+
+    def run(*names):
+        return subprocess.run([sys.executable, tmp_path / "study.py", *names], capture_output=True, text=True)
+
+    process = run(name)
+
+    assert process.returncode == 0, process.stderr
+    assert process.stdout == run().stdout
+    assert "alternating plays in Python, because this numba lacks" in process.stderr

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Iterator, Sequence
+from functools import cache
 
 from ...errors import AdviceWarning
+from ...numerics.numba_internals import optional
 from ...registry import Entry
 from ..cell import Cell
 
@@ -13,8 +15,28 @@ _LONG_RUN = 1_000_000  # rounds of all objects: Python then takes longer than th
 
 
 def list_compiled(cell: Cell) -> list[Entry]:
-    """Return the classes of a cell that have the option."""
-    return [entry for entry in (*cell.environment.entries, *cell.agent.entries) if entry.compiled]
+    """Return the classes of a cell that have the option; none, with a warning, if this numba cannot compile them."""
+    entries = [entry for entry in (*cell.environment.entries, *cell.agent.entries) if entry.compiled]
+    if not entries or _can_load_compiler():
+        return entries
+
+    for entry in entries:
+        warnings.warn(
+            f"{entry.name} plays in Python, because this numba lacks a private name that compiled=True needs: upgrade "
+            "bandits, or install an older numba",
+            AdviceWarning,
+            stacklevel=1,
+        )
+    return []
+
+
+@cache
+def _can_load_compiler() -> bool:
+    with optional("compiling plain classes"):
+        from .playing import cell_player  # noqa: F401 - it imports all other parts
+
+        return True
+    return False
 
 
 def list_uncompiled_once(cells: Sequence[Cell]) -> Iterator[tuple[str, ...]]:
