@@ -2,12 +2,17 @@
 
 Each Python gets a clone of the last commit in a temporary folder. The lowest versions have wheels only for the lowest
 Python. They get the short suite, and the tests that depend most on the versions of Numba and Matplotlib.
+
+If uv is on the path, it runs the tour from a clone, and the README's Ray command from a wheel. With the argument "uv",
+the script does only that.
 """
 
 from __future__ import annotations
 
 import os
 import re
+import runpy
+import shlex
 import shutil
 import subprocess
 import sys
@@ -22,10 +27,23 @@ TESTS_OF_LOWEST_VERSIONS = [
     "tests/numerics/test_capture.py",
     "tests/analysis/plots/test_plot_files.py::test_same_log_gives_the_same_bytes",
 ]
+UV_MINOR = 14  # the newest Python with Ray, and the first for which the Numba of Intel Macs has no wheels
 
 
-def main() -> int:
+def main(arguments: list[str]) -> int:
     """Exit status: 1 if the package does not install, or tests fail, on any Python."""
+    if arguments not in ([], ["uv"]):
+        sys.exit(f"expected no argument or 'uv', got {shlex.join(arguments)}")
+
+    results = {} if arguments else try_pythons()
+    results[f"uv on Python 3.{UV_MINOR}"] = try_uv(find(UV_MINOR))
+    for name, result in results.items():
+        print(f"{name}: {result}")
+    return int("failed" in results.values())
+
+
+def try_pythons() -> dict[str, str]:
+    """Return the result of each Python, and of the lowest versions."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     lowest = int(project["requires-python"].removeprefix(">=3."))
     results = {}
@@ -38,9 +56,7 @@ def main() -> int:
             results[name] = "not found"
 
     results["lowest versions"] = try_lowest_versions(find(lowest), project["dependencies"])
-    for name, result in results.items():
-        print(f"{name}: {result}")
-    return int("failed" in results.values())
+    return results
 
 
 def find(minor: int) -> str | None:
@@ -51,11 +67,12 @@ def find(minor: int) -> str | None:
 
 
 def floor(requirement: str) -> str:
-    """The lowest version that a requirement allows: ``numpy>=2.0,<3`` becomes ``numpy==2.0``."""
+    """The lowest version that a requirement allows: ``numpy>=2.0,<3`` becomes ``numpy==2.0``. A marker stays."""
     match = re.match(r"([\w.-]+)>=([\w.]+)", requirement)
     if match is None:
         sys.exit(f"pyproject.toml: {requirement} has no lowest version")
-    return f"{match[1]}=={match[2]}"
+    _, semicolon, marker = requirement.partition(";")
+    return f"{match[1]}=={match[2]}{semicolon}{marker}"
 
 
 def try_lowest_versions(python: str | None, dependencies: list[str]) -> str:
@@ -63,10 +80,33 @@ def try_lowest_versions(python: str | None, dependencies: list[str]) -> str:
     if python is None:
         return "not tried"
     print("== lowest versions ==", flush=True)
-    pins = [floor(requirement) for requirement in dependencies if "sys_platform == 'darwin'" not in requirement]
+    pins = [floor(requirement) for requirement in dependencies]
     install = [".venv/bin/pip", "install", "-qq", "--prefer-binary", "-e", ".[data]", "pytest", "pyyaml", *pins]
     test = [".venv/bin/pytest", "-q", "-W", "ignore", *TESTS_OF_LOWEST_VERSIONS]  # old packages warn of newer ones
     return run_in_clone([[python, "-m", "venv", ".venv"], install, test])
+
+
+def try_uv(python: str | None) -> str:
+    """Use the package as uv's users do: in a clone, and in a project that depends on the wheel. Return the result."""
+    if python is None or shutil.which("uv") is None:
+        return f"not tried, for it needs uv and python3.{UV_MINOR} on the path"
+    print("== uv ==", flush=True)
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    (on_ray,) = re.findall(r"^ +(bandits run .*--backend ray)$", readme, flags=re.MULTILINE)
+
+    version = runpy.run_path(str(ROOT / "bandits/version.py"))["__version__"]
+    in_project = ["uv", "--directory", "../study"]
+    check_backend = "import json, sys; sys.exit(json.load(open('run/run.json'))['backend'] != 'ray')"
+    return run_in_clone(
+        [
+            ["uv", "run", "--python", python, "bandits", "run", "tour", "--report"],
+            ["uv", "build", "--python", python, "--wheel"],
+            ["uv", "init", "--bare", "--python", python, "../study"],
+            [*in_project, "add", "--python", python, f"../bandits/dist/bandits_engine-{version}-py3-none-any.whl"],
+            [*in_project, "run", *shlex.split(on_ray), "--out", "run"],
+            [*in_project, "run", "python", "-c", check_backend],  # where Ray cannot start, a pool takes its place
+        ]
+    )
 
 
 def run_in_clone(commands: list[list[str]]) -> str:
@@ -82,4 +122,4 @@ def run_in_clone(commands: list[list[str]]) -> str:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:]))

@@ -23,6 +23,21 @@ def test_failed_installation_fails_the_check(monkeypatch):
     assert try_lowest_versions("python3.11", ["numpy>=2.1,<3"]) == "passed"
 
 
+def test_lowest_versions_keep_their_markers():
+    floor = runpy.run_path(str(ROOT / ".ci/pythons.py"))["floor"]
+
+    assert floor("numba>=0.63,<1; python_version >= '3.14'") == "numba==0.63; python_version >= '3.14'"
+
+
+@pytest.mark.parametrize(("failing", "status"), [("nothing", 0), ("tour", 1), ("add", 1), ("ray", 1)])
+def test_uv_runs_the_tour_and_the_ray_command_of_the_readme(monkeypatch, failing, status):
+    main = runpy.run_path(str(ROOT / ".ci/pythons.py"))["main"]
+    monkeypatch.setattr("shutil.which", lambda name: name)
+    monkeypatch.setattr("subprocess.run", lambda words, **_: SimpleNamespace(returncode=int(failing in words)))
+
+    assert main(["uv"]) == status
+
+
 def make_test(folder, minor, pip_status=0):
     """Run `make test` with a Python that claims a version, and prints its commands instead of running them."""
     python = folder / "bin" / "python"
@@ -84,3 +99,17 @@ def test_intel_macs_get_only_releases_with_wheels(name, with_wheel, without_whee
             allowed = list(requirement.specifier.filter(allowed))
 
     assert allowed == [with_wheel]
+
+
+@pytest.mark.parametrize("python", ["3.11", "3.13", "3.14", "3.15"])
+@pytest.mark.parametrize("system", ["linux x86_64", "linux aarch64", "darwin arm64", "win32 AMD64"])
+def test_lock_for_all_systems_gives_the_numba_of_intel_macs_only_to_pythons_with_its_wheels(python, system):
+    """uv locks one version for all systems, unless a requirement rules that version out."""
+    dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+    platform, machine = system.split()
+    here = {"python_version": python, "sys_platform": platform, "platform_machine": machine}
+
+    numbas = [each for each in map(Requirement, dependencies) if each.name == "numba"]
+    is_allowed = all("0.62.1" in each.specifier for each in numbas if not each.marker or each.marker.evaluate(here))
+
+    assert is_allowed == (python in ("3.11", "3.13"))
