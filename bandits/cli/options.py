@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
-from typer import Argument, Option
+from typer import Argument, Context, Option
 
 from ..errors import UsageError
 from .typed_numbers import make_fraction_parser
@@ -26,6 +26,15 @@ def path(text: str) -> str:
     if not text:
         raise UsageError("the name is empty: give a path or a name. Is a shell variable not set?")
     return os.path.expanduser(text)  # noqa: PTH111 - Path would break URIs, and raises where there is no such user
+
+
+def _apply_device(context: Context, device: str) -> str:
+    """With ``--device cpu``, hide the GPUs from the command's own process, which plays short runs and pilots."""
+    if device == "cpu":
+        from ..scheduler.assigned_gpus import hide_gpus
+
+        context.with_resource(hide_gpus())
+    return device
 
 
 def unwrap_single(paths: str | list[str]) -> Any:
@@ -83,7 +92,9 @@ BatchSize = Annotated[
     int | None,
     Option(min=1, help="Replications per batch. Results do not depend on it, except for rounding in torch."),
 ]
-Device = Annotated[str, Option(help="For neural trials and agents: auto (a GPU if there is one), cpu or cuda.")]
+Device = Annotated[
+    str, Option(callback=_apply_device, help="For neural trials and agents: auto (a GPU if there is one), cpu or cuda.")
+]
 
 
 @dataclass(frozen=True)

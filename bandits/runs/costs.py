@@ -23,6 +23,7 @@ from ..scheduler.task_queue import SHORT_SECONDS, choose_task_seconds, keep_batc
 from ..simulation.cell import Cell
 from ..text.wording import file_size
 from .declarations import plan_experiment
+from .gpu_options import warn_of_unused_gpus
 
 MAX_MEASURED_CELLS = 100  # cells; in a larger run, a sample of each agent and environment is measured
 MEASURING_BUDGET_S = 30.0  # time for measuring all cells; one cell gets at most a second
@@ -90,6 +91,7 @@ def predict(
 
     with IsolatedCall.of(settings, progress) as call_isolated:
         jobs = experiment.jobs(plan_experiment(experiment, call_isolated).cells, settings, batch)
+        warn_of_unused_gpus(experiment, settings)
         jobs = [job for job in jobs if missing is None or missing[job.key]]
         estimates, measured = measure(jobs, call_isolated, progress)
     estimates = _drop_repeated_profiling(jobs, estimates)

@@ -89,7 +89,7 @@ def verify(
     findings = []
     settings = settings or Settings()
     other_version = record.first_release != __version__
-    with IsolatedCall(settings.task_timeout) as call_isolated:
+    with IsolatedCall(settings.task_timeout, hides_gpus=settings.device == "cpu") as call_isolated:
         plan = plan_experiment(experiment, call_isolated, lenient=True)
         split = split_resumable_cells(folder, record, plan)
         for key, (label, reason) in split.blocked.items():

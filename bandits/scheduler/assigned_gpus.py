@@ -9,12 +9,15 @@ from __future__ import annotations
 import os
 import sys
 import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import cache
 from typing import Any
 
 from ..errors import UsageError
 
 VISIBLE_DEVICES = "CUDA_VISIBLE_DEVICES"
+NO_GPU = ""  # the value that hides all GPUs
 
 _assigned: str | None = None  # the value of the variable; None where the scheduler has not chosen the GPUs
 
@@ -29,6 +32,19 @@ def keep_visible_gpus() -> None:
     _assigned = os.environ.get(VISIBLE_DEVICES)
     if _assigned is not None:
         _guard_variable()
+
+
+@contextmanager
+def hide_gpus() -> Iterator[None]:
+    """Hide all GPUs from this process. If CUDA starts inside the block, the process never sees a GPU again."""
+    previous = os.environ.get(VISIBLE_DEVICES)
+    os.environ[VISIBLE_DEVICES] = NO_GPU
+    try:
+        yield
+    finally:
+        os.environ.pop(VISIBLE_DEVICES, None)
+        if previous is not None:
+            os.environ[VISIBLE_DEVICES] = previous
 
 
 def check_visible_gpus() -> None:

@@ -1,7 +1,7 @@
 """Call user code in a subprocess, so that a crash or hang does not take down the driver.
 
 This covers the work before the first task: constructing agents to check them, and replaying finished replications. If
-all code comes with the package, functions are called in this process.
+all code comes with the package, functions are called in this process, unless they would open a GPU that workers need.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Any
 
 from ..errors import AdviceWarning, AssumptionWarning, PlayError
 from ..io.plugins.user_code import NOTHING, UserCode, user_code
+from .assigned_gpus import NO_GPU
 from .calls import Call
 from .gpus import list_gpu_slots
 from .jobs import Job
@@ -29,27 +30,45 @@ class IsolatedCall:
         limit: Seconds that a call may take; None for no limit.
         progress: Receives a message when a call is slow.
         code: User code that the worker must load.
+        hides_gpus: Whether the worker must see no GPU.
+        isolates_gpus: Whether even a built-in job uses its GPU in the worker, whose end frees the GPU for the run.
     """
 
     def __init__(
-        self, limit: float | None = None, progress: Progress | None = None, code: UserCode | None = None
+        self,
+        limit: float | None = None,
+        progress: Progress | None = None,
+        code: UserCode | None = None,
+        *,
+        hides_gpus: bool = False,
+        isolates_gpus: bool = False,
     ) -> None:
         self._limit = limit
         self._progress = progress or SilentProgress()
         self._code = user_code() if code is None else code
+        self._hides_gpus = hides_gpus
+        self._isolates_gpus = isolates_gpus
+        self._needs_worker = bool(self._code)
         self._worker: Worker | None = None
 
     @staticmethod
     def of(settings: Settings, progress: Progress | None = None) -> IsolatedCall:
         """Create the caller for a run's settings. With ``debug``, functions are called in this process."""
         code = NOTHING if settings.debug else None
-        return IsolatedCall(settings.task_timeout, progress, code)
+        hides_gpus = settings.device == "cpu"
+        isolates_gpus = settings.may_use_workers and not hides_gpus
+        return IsolatedCall(settings.task_timeout, progress, code, hides_gpus=hides_gpus, isolates_gpus=isolates_gpus)
 
     def __enter__(self) -> IsolatedCall:
         return self
 
     def __exit__(self, *error: object) -> None:
         self.end()
+
+    def expect_gpus(self, share: float) -> None:
+        """Announce that later calls may open a GPU although they have no job, for classes with this share."""
+        if self._isolates_gpus and not self._needs_worker:
+            self._needs_worker = bool(list_gpu_slots(share))
 
     def end(self) -> None:
         """End the process; the next call starts another."""
@@ -68,10 +87,11 @@ class IsolatedCall:
         Raises:
             PlayError: The worker died or exceeded the time limit.
         """
-        if not self._code or not self._code.travels:
+        gpu = NO_GPU if self._hides_gpus else _choose_gpus(function, arguments)
+        needs_worker = self._needs_worker or (gpu and self._isolates_gpus)
+        if not needs_worker or not self._code.travels:
             return function(*arguments)
 
-        gpu = _choose_gpus(function, arguments)
         if self._worker is not None and self._worker.gpu != gpu:
             self.end()
         if self._worker is None or not self._worker.alive:
@@ -93,7 +113,7 @@ class IsolatedCall:
             else:
                 notice.show()
         if error is not None:
-            if gpu is not None:  # CUDA may be broken there, and the failed call may have left garbage
+            if gpu:  # CUDA may be broken there, and the failed call may have left garbage
                 self.end()
             raise error
         return value

@@ -12,8 +12,6 @@ from .gpus import select_visible_gpus
 from .tasks import Result, Task
 from .worker import IdleWorkers, Worker, WorkerEnded
 
-NO_GPU = ""  # as ``CUDA_VISIBLE_DEVICES``, hides all GPUs
-
 NextTask = Callable[..., Task | None]  # may get the worker's last task; returns None if no task is ready
 
 

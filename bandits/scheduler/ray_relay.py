@@ -37,7 +37,7 @@ from ..io.plugins.secret_digests import use_driver_key
 from ..io.plugins.user_code import UserCode
 from ..io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
 from ..version import __version__
-from .assigned_gpus import keep_visible_gpus
+from .assigned_gpus import NO_GPU, VISIBLE_DEVICES, keep_visible_gpus
 from .gpu_state import get_loading_seconds
 from .nodes import DriverSetup, Node
 from .ray_address import NoRayHere, RayTimedOut, use_token
@@ -85,7 +85,14 @@ class LocalSession(NamedTuple):
     folder: Path
 
 
-def relay(connection: Connection, address: str | None, workers: int, code: UserCode, setup: DriverSetup | None) -> None:
+def relay(
+    connection: Connection,
+    address: str | None,
+    workers: int,
+    code: UserCode,
+    setup: DriverSetup | None,
+    hides_gpus: bool,
+) -> None:
     """Connect to Ray, and serve the driver until it closes the connection.
 
     Args:
@@ -94,6 +101,7 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
         workers: CPUs of a local Ray.
         code: User code that each worker must load.
         setup: The driver's setup, with which the nodes of a cluster are compared; None for a local Ray.
+        hides_gpus: Whether the workers must see no GPU.
     """
     ray = import_module("ray")
     outbox = _Outbox(connection)
@@ -106,7 +114,7 @@ def relay(connection: Connection, address: str | None, workers: int, code: UserC
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver handles this signal by closing the connection
         if session_folder is not None:
             outbox.send(LocalSession(Path(session_folder)))
-        dispatcher = _Dispatcher(ray, outbox, code, setup)
+        dispatcher = _Dispatcher(ray, outbox, code, setup, hides_gpus)
         while True:
             dispatcher.watch_resources()
             if not connection.poll(_POLL_S):
@@ -217,9 +225,12 @@ class _Dispatcher:
         outbox: Messages to the driver.
         code: User code that each worker must load.
         setup: The driver's setup if Ray was running before. Nodes may then come and go, and differ from the driver.
+        hides_gpus: Whether the workers must see no GPU.
     """
 
-    def __init__(self, ray: ModuleType, outbox: _Outbox, code: UserCode, setup: DriverSetup | None) -> None:
+    def __init__(
+        self, ray: ModuleType, outbox: _Outbox, code: UserCode, setup: DriverSetup | None, hides_gpus: bool
+    ) -> None:
         self._ray = ray
         self._outbox = outbox
         self._on_cluster = setup is not None
@@ -231,7 +242,10 @@ class _Dispatcher:
 
         # A worker outlives its task, so that models are loaded once. Each state of the user's code gets separate
         # workers, because a reused worker would keep the modules of the earlier code.
-        runtime = {"env_vars": {"BANDITS_USER_CODE": code.state}} if code.state else None
+        variables = {"BANDITS_USER_CODE": code.state} if code.state else {}
+        if hides_gpus:
+            variables[VISIBLE_DEVICES] = NO_GPU
+        runtime = {"env_vars": variables} if variables else None
         remote = partial(ray.remote, max_retries=0, runtime_env=runtime)  # the task queue retries
         self._in_reused_worker = cache(lambda gpus: remote(**_request(gpus), max_calls=0)(execute_on_node))
         self._in_new_worker = cache(lambda gpus: remote(**_request(gpus), max_calls=1)(execute_in_new_worker))
@@ -348,7 +362,7 @@ def execute_on_node(
         node_version = f"{socket.gethostname()} has bandits {__version__}"
         return BackendLost(f"{node_version}, but the driver has {version}: install the same version on both"), None
 
-    if task.job.gpus:
+    if task.job.gpus or os.environ.get(VISIBLE_DEVICES) == NO_GPU:
         keep_visible_gpus()  # Ray has set them for this task
 
     code, packed_setup = context
@@ -389,6 +403,8 @@ def _retire_worker() -> None:
 def _leave_current_folder() -> None:
     """Change to a trusted folder: Ray imports modules from the current folder, which may be an untrusted run."""
     os.chdir(CHECKOUT or os.sep)
+    if "uv_runtime_env_hook" in os.environ.get("RAY_RUNTIME_ENV_HOOK", ""):  # would send this folder to the workers
+        del os.environ["RAY_RUNTIME_ENV_HOOK"]
 
 
 def _list_sessions() -> set[str]:

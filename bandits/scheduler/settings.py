@@ -34,7 +34,8 @@ class Settings:
             own always play in worker processes; to play in this process, use `simulate`.
         workers: Number of processes; None for all cores that this process may use, within its cgroup and SLURM job.
         ray_address: Address of a running Ray cluster.
-        device: For neural jobs: "cpu", "cuda", or "auto" for a GPU if this machine, or the cluster, has one.
+        device: For neural jobs: "cpu", "cuda", or "auto" for a GPU if this machine, or the cluster, has one. With
+            "cpu", worker processes see no GPU.
         gpus_per_job: Share of a GPU for each neural job, or a whole number of GPUs; None to let the trial decide.
         task_timeout: Seconds after which a task is stopped; None for an hour, or 100 times the prediction if that is
             more, and for no limit where nothing was predicted.
@@ -113,6 +114,12 @@ class Settings:
         if sys.platform == "win32":
             count = min(count, _MAX_WINDOWS_WORKERS)
         return count
+
+    @property
+    def may_use_workers(self) -> bool:
+        """Whether even built-in jobs may play in worker processes."""
+        needs_workers = self.backend in ("pool", "ray") or self.ray_address is not None or self.task_timeout is not None
+        return needs_workers or self.workers_here > 1
 
     @property
     def workers_here(self) -> int:

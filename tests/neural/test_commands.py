@@ -158,6 +158,7 @@ def test_full_option_is_rejected_for_bandit_experiment(bandits):
     assert "--full works only with neural experiments" in bandits("run", "quickstart", "--full").err
 
 
+@pytest.mark.filterwarnings("ignore:.*reaches no cell")  # see test_gpu_options.py
 def test_run_without_gpu_falls_back_to_smoke_size_with_one_note(bandits, walks, tmp_path, monkeypatch):
     monkeypatch.setattr(devices, "gpu_count", lambda: 0)
     arguments = ("run", "gpu_walks", "--plugin", walks, "--device", "cuda", "--gpus-per-job", 0.25)

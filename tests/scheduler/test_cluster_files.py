@@ -15,6 +15,7 @@ pytestmark = pytest.mark.slow
 
 PAGES = [snippets.ROOT / "docs/distributed.md", snippets.ROOT / "docs/reference/clusters.md"]
 FILES = {block.file: block.text for page in PAGES for block in snippets.blocks(page)}
+SMALL_GPU_STUDY = "--replications 3 --batch 2 --set *.steps=2 --workers 1"
 
 
 def test_ray_accepts_the_documented_launcher_config():
@@ -41,7 +42,7 @@ def run_job(bandits, tmp_path):
     def run(script: str, *, plots: bool = True, **slurm: str) -> None:
         environment = os.environ | {"HOME": str(tmp_path), "SLURM_CPUS_PER_TASK": "1"} | slurm
         smaller = FILES[script].replace("--replications 2000", "--smoke --only ucb1 --replications 30")
-        smaller = smaller.replace('/20"', '/3"').replace("--device cuda", "--device cpu --smoke --batch 2")
+        smaller = smaller.replace('/20"', '/3"').replace("--device cuda", f"--device cuda {SMALL_GPU_STUDY}")
         if not plots:
             smaller = smaller.replace("bandits plot", "# bandits plot")
         lines = subprocess.run(["sh", "-c", smaller], env=environment, capture_output=True, text=True, check=True)
@@ -51,13 +52,17 @@ def run_job(bandits, tmp_path):
     return run
 
 
-def test_gpu_script_gives_the_results_of_one_machine(run_job, bandits):
+def test_gpu_script_uses_its_gpu_and_gives_the_results_of_one_machine(run_job, bandits):
     pytest.importorskip("torch")
-    for part in range(1, 5):
-        run_job("gpu.sbatch", SLURM_ARRAY_TASK_ID=str(part))
-    run_job("finish.sbatch", plots=False)
+    from stand_in_cuda import strict_cuda
 
-    assert bandits("run", "gaussian_ddim", "--device", "cpu", "--smoke", "--batch", 2, "--out", "one").code == 0
+    with strict_cuda() as cuda:
+        for part in range(1, 5):
+            run_job("gpu.sbatch", SLURM_ARRAY_TASK_ID=str(part))
+        run_job("finish.sbatch", plots=False)
+        assert cuda.peak[0] > 0
+
+        assert bandits("run", "attention_window", *SMALL_GPU_STUDY.split(), "--out", "one").code == 0
     assert load("results/whole").to_pandas().equals(load("one").to_pandas())
 
 

@@ -185,7 +185,7 @@ def test_killed_run_resumes_to_the_same_rows(walks, tmp_path):
 def test_verify_is_exact_on_same_device_and_tolerant_on_other_device(reference, tmp_path, monkeypatch):
     # Replay in this process, which is patched below.
     verify_module = sys.modules["bandits.runs.verify"]
-    monkeypatch.setattr(verify_module, "IsolatedCall", lambda limit: IsolatedCall(limit, code=NOTHING))
+    monkeypatch.setattr(verify_module, "IsolatedCall", lambda limit, **_: IsolatedCall(limit, code=NOTHING))
     folder = tmp_path / "reference"
 
     assert all(finding.ok and finding.tolerance == 0 for finding in verify(folder))
