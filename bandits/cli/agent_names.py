@@ -8,9 +8,10 @@ from typing import Any, get_args
 from ..errors import BadParameter, did_you_mean
 from ..neural.added_methods import declare_method, identify_task, list_playable_methods
 from ..neural.experiment import NeuralExperiment, trial
+from ..neural.trials.tuning_settings import OPTIONS, takes_path
 from ..registry import MethodKind, describe, entries, find
 from ..shell import shell_quote
-from ..simulation.declaring.values import read_call
+from ..simulation.declaring.values import format_parameters, read_call
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, to_json_data, to_plain_data
 from ..text.labels import split_names
@@ -139,6 +140,9 @@ def _find_matching_specs(specs: Sequence[Spec], name: str, parameters: dict[str,
     for parameter, expected in parameters.items():
         accepted = {key for spec in matches for key in _collect_parameters(spec)}
         if parameter not in accepted:
+            if any(spec.kind == "trial" and takes_path(spec, OPTIONS + parameter) for spec in matches):
+                addition = shell_quote(f"+{name}({format_parameters(parameters)})")
+                raise BadParameter(f"--agents: {parameter} is an option of {name}: add that variant with {addition}")
             raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, accepted)}")
         values = [
             (spec, to_plain_data(_collect_parameters(spec)[parameter]))
@@ -154,7 +158,7 @@ def _find_matching_specs(specs: Sequence[Spec], name: str, parameters: dict[str,
 
 def _collect_parameters(spec: Spec) -> dict[str, Any]:
     """Return the parameters by which a specification can be selected, including ``version``."""
-    return {"version": spec.entries[0].version} | spec.parameters
+    return {"version": spec.entries[0].version} | spec._played | spec.parameters
 
 
 def _has_value(value: Any, expected: Any) -> bool:

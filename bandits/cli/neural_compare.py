@@ -122,7 +122,14 @@ def _describe_winners(pairs: Sequence[Comparison]) -> list[str]:
         if pair.separated:
             gain, low, high = format_with_interval(pair.gain, pair.low, pair.high)
             wins_by_agent.setdefault(pair.agent, []).append(f"{pair.other} by {gain} [{low}, {high}]")
+    caveats = {pair.agent: pair.caveat for pair in pairs if pair.separated}
 
     if reference_of(pairs) is None:
-        return [f"{agent} is {relation} than {'; '.join(others)}" for agent, others in wins_by_agent.items()]
-    return [f"{agent} is {relation} than {other}" for agent, others in wins_by_agent.items() for other in others]
+        return [
+            f"{agent} is {relation} than {'; '.join(others)}{caveats[agent]}" for agent, others in wins_by_agent.items()
+        ]
+    return [
+        f"{agent} is {relation} than {other}{caveats[agent]}"
+        for agent, others in wins_by_agent.items()
+        for other in others
+    ]

@@ -84,7 +84,8 @@ def split_resumable_cells(folder: RunFolder, facts: RecordLike, plan: Experiment
         if row.get("kind") != "training"  # a training only prepares a model for trials
     }
 
-    table = pa.concat_tables([_select_rows(plan.table, stored_keys), unplanned_rows], promote_options="default")
+    planned_rows = _keep_played_parameters(_select_rows(plan.table, stored_keys), stored_table, folder.logged_cells())
+    table = pa.concat_tables([planned_rows, unplanned_rows], promote_options="default")
     return CellSplit(resumable, blocked, table, has_valid_table=True)
 
 
@@ -100,6 +101,16 @@ def _read_stored_table(folder: RunFolder, record: RunRecord, planned_keys: set[s
         raise RunFolderError(
             f"{error}, but only with {describe_first_version(record)}, which started the run"
         ) from error
+
+
+def _keep_played_parameters(planned: pa.Table, stored: pa.Table, logged_keys: set[str]) -> pa.Table:
+    """Give the cells with results their stored parameters, because a default that the key omits may have changed."""
+    stored_rows = {row["cell"]: row for row in stored.to_pylist() if row["cell"] in logged_keys}
+    columns = [name for name in planned.column_names if name.endswith("parameters")]
+    rows = [
+        row | {name: stored_rows.get(row["cell"], row).get(name) for name in columns} for row in planned.to_pylist()
+    ]
+    return pa.Table.from_pylist(rows, planned.schema)
 
 
 def _select_rows(table: pa.Table, keys: set[str]) -> pa.Table:

@@ -15,6 +15,7 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any, Unpack
 
+from ..analysis.results.cells import flatten_nested
 from ..analysis.results.goals import Criterion, choose_criterion
 from ..analysis.results.identification import (
     choose_usual_metric,
@@ -26,7 +27,7 @@ from ..analysis.results.identification import (
 from ..analysis.results.log import Log, load_regret
 from ..budgets import has_fixed_budget
 from ..errors import BadParameter, NotLogged
-from ..io.store.run_entries import ExtraEntries, TuningEntry
+from ..io.store.run_entries import ChoiceEntry, ExtraEntries, TuningEntry
 from ..io.store.run_folder import TUNING, RunFolder
 from ..scheduler.declaration import Declaration
 from ..scheduler.processes import exit_if_worker_importing
@@ -153,14 +154,7 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
         "replications": tuning_experiment.replications,
         "environments": len(tuning_experiment.environments),
         "other_instances": bool(tuning.instances),
-        "agents": [
-            {
-                "chosen": best.label,
-                "settings": len(settings),
-                "at_edge": find_edge_parameters(best.parameters, [spec.parameters for spec in settings]),
-            }
-            for best, settings in zip(best_settings, groups, strict=True)
-        ],
+        "agents": list(map(_describe_choice, best_settings, groups)),
     }
     return run_chosen(study.replace(agents=best_settings), tuning_run, request, tuning=entry)
 
@@ -257,16 +251,20 @@ def _choose_best_setting(settings: Sequence[Spec], costs: Mapping[str, Mapping[s
     return settings[min(finite_costs, key=finite_costs.__getitem__)]
 
 
+def _describe_choice(best: Spec, settings: Sequence[Spec]) -> ChoiceEntry:
+    """Return the entry of run.json for one agent."""
+    chosen, *tried = (flatten_nested(spec._played) for spec in (best, *settings))
+    values = {path: value for path, value in chosen.items() if any(value != other.get(path) for other in tried)}
+    numbers = [{path: math.inf if value == "inf" else value for path, value in row.items()} for row in (values, *tried)]
+    edges = find_edge_parameters(numbers[0], numbers[1:])
+    return {"chosen": best.label, "settings": len(settings), "at_edge": edges, "values": values}
+
+
 def find_edge_parameters(best: Mapping[str, Any], settings: Sequence[Mapping[str, Any]]) -> list[str]:
     """Return the numeric parameters, such as ``learner.c``, whose best value is the least or the largest tried."""
     edges = []
     for name, value in best.items():
         values = [setting.get(name) for setting in settings]
-        if isinstance(value, Spec):
-            inner_settings = [inner.parameters for inner in values if isinstance(inner, Spec)]
-            edges += [f"{name}.{path}" for path in find_edge_parameters(value.parameters, inner_settings)]
-            continue
-
         numbers = {number for number in values if isinstance(number, int | float)}  # a sweep may also try None
         if (
             len(numbers) >= _MIN_VALUES_FOR_EDGE

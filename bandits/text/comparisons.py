@@ -76,6 +76,11 @@ def verdict_line(verdict: Mapping[str, Any], column: str, margin: float, *, judg
     }[verdict["state"]]
 
 
+def describe_failure(winner: str) -> str:
+    """Return the clause that follows a win which rests on the replications that did not fail."""
+    return f", but {winner} has failed in other replications"
+
+
 def _name_undecided(pair: Mapping[str, Any]) -> str:
     """Return the clause on the agents of a pair whose means are lower bounds; empty if there are none."""
     texts = zip((pair["agent"], pair["other"]), pair.get("undecided", ("", "")), strict=True)

@@ -127,6 +127,9 @@ class Restore(MethodTrial, DeclaresVerdictRules):
         """Return whether the study gives options: those of the package's studies are tuned, or the authors'."""
         return self._has_options
 
+    def _override_defaults(self, defaults: dict[str, Any]) -> dict[str, Any]:
+        return defaults | self.parameters
+
     def _restore(self, operator: Any, y: Tensor, noise: Noise, schedule: Schedule, **inputs: Any) -> Restored:
         """Apply the method once. ``inputs`` are the models and the sampler's settings."""
         from bandits.neural.methods.diffusion.inverse.restoration import restore

@@ -117,6 +117,9 @@ class UnlearningText(ReadsText, UnlearningTrial, DeclaresVerdictRules):
         """Whether this is a control, which does nothing or never saw the forget set."""
         return self.method in self._controls
 
+    def _override_defaults(self, defaults: dict[str, Any]) -> dict[str, Any]:
+        return {}  # each replication chooses its own options
+
     def _declare_verdict_rules(self) -> VerdictRules:
         return VerdictRules(is_bound=self.method == "oracle")
 

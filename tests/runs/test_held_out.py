@@ -10,7 +10,7 @@ from bandits import Experiment, agent, environment, load, run
 from bandits.errors import BadParameter
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import provenance
-from bandits.runs.held_out import find_edge_parameters, group_settings_by_agent
+from bandits.runs.held_out import _describe_choice, group_settings_by_agent
 from bandits.runs.in_process import play_here
 from bandits.scheduler.settings import Settings
 
@@ -51,7 +51,7 @@ def test_output_names_each_choice_and_the_number_of_settings(bandits):
 def test_edge_of_nested_sweep_is_found(best, edges):
     settings = [agent("each_observation", learner=agent("ucb1", c=c)) for c in (4, 16, 64)]
 
-    assert find_edge_parameters(settings[best].parameters, [spec.parameters for spec in settings]) == edges
+    assert _describe_choice(settings[best], settings)["at_edge"] == edges
 
 
 def test_tune_without_a_value_is_refused(bandits):

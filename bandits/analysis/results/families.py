@@ -16,6 +16,7 @@ from ...errors import BadParameter, did_you_mean, warn_at_caller
 from ...shell import shell_quote
 from ...simulation.declaring.classes import SUBCLASS_REMEDY
 from ...text.labels import format_values
+from ...text.wording import join_first_names
 from .cells import CellInfo, name_kind
 from .coordinates import N_BANDITS, Coordinate, find_size, is_number, list_coordinates, make_value_key, sort_values
 from .family_rule import find_shared_title, label_families, spans_values
@@ -101,6 +102,13 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
         BadParameter: There is no such parameter, or it takes one value only.
     """
     coordinate = _resolve_coordinate(cells, target)
+    if unknown := {getattr(cell, coordinate.kind): cell for cell in cells if coordinate.name in cell.unknown}:
+        warn_at_caller(
+            f"The run does not record the default {coordinate.path} of {join_first_names(list(unknown), 'and')}, so "
+            f"that value is missing from the axis: give {coordinate.path} its value in the study, and run the study "
+            "again into the same folder."
+        )
+
     points = _build_points(cells, coordinate)
     swept = [point for point in points if point.is_swept]
     if not swept:
@@ -177,7 +185,9 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
         else:
             continue
         row = rows.setdefault((point.panel, point.curve), {})
-        if row.keys() & set(columns):
+        if earlier := next((row[column] for column in columns if column in row), None):
+            if earlier.run == point.facts.run and earlier.defaults != point.facts.defaults:
+                continue  # one setting under two keys, such as no delay and delay=0
             raise BadParameter(
                 f"{point.curve} was played twice with {against} = {columns[0]}, and the table has room for one: "
                 "load one run at a time"

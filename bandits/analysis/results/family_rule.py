@@ -1,7 +1,7 @@
 """The rule by which cells form a family along a coordinate. A family of agents is a curve; of environments, a panel.
 
 Cells of one registered name form a family if they share a title, and agree in every other setting. A setting that
-follows the coordinate, as in a joint sweep, splits no family: the label lists its values.
+follows the coordinate, as in a joint sweep or after a tuning, splits no family: the label lists its values.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ def label_families(cells: Sequence[CellInfo], coordinate: Coordinate, kind: str)
 
     members = {}
     for title, group in by_title.items():
-        split = _split_by_settings(group, settings, coordinate, kind, joins_steps=False)
+        split = _split_tuned_last(group, settings, coordinate, kind, joins_steps=False)
         if coordinate.is_size and not all(spans_values(family, coordinate) for family in split.values()):
-            split = _split_by_settings(group, settings, coordinate, kind, joins_steps=True)
+            split = _split_tuned_last(group, settings, coordinate, kind, joins_steps=True)
         for differences, family in split.items():
             heading = title if title and len(by_title) > 1 else find_shared_title(family, kind)
             members[title, differences] = heading, family
@@ -103,6 +103,29 @@ def _list_settings(cell: CellInfo, coordinate: Coordinate) -> dict[str, Any]:
     return settings
 
 
+def _split_tuned_last(
+    cells: Sequence[CellInfo],
+    settings: Mapping[str, Mapping[str, Any]],
+    coordinate: Coordinate,
+    kind: str,
+    *,
+    joins_steps: bool,
+) -> dict[tuple[str, ...], list[CellInfo]]:
+    """Group cells by their settings. A tuned parameter follows the coordinate within each group of the others."""
+    tuned = {path for cell in cells for path in cell.tuned if kind == "agent"}
+    groups = [list(cells)]
+    if tuned & settings.keys():
+        untuned = {path: values for path, values in settings.items() if path not in tuned}
+        groups = list(_split_by_settings(cells, untuned, coordinate, kind, joins_steps=joins_steps).values())
+
+    split: dict[tuple[str, ...], list[CellInfo]] = {}
+    for group in groups:
+        by_differences = _split_by_settings(group, settings, coordinate, kind, joins_steps=joins_steps)
+        for differences, family in by_differences.items():
+            split.setdefault(differences, []).extend(family)
+    return split
+
+
 def _split_by_settings(
     cells: Sequence[CellInfo],
     settings: Mapping[str, Mapping[str, Any]],
@@ -113,8 +136,9 @@ def _split_by_settings(
 ) -> dict[tuple[str, ...], list[CellInfo]]:
     """Group cells by their settings as text. A setting that follows the coordinate lists its values, in axis order.
 
-    Such a setting may repeat a value if it was declared in a joint sweep, or is an agent's on an axis of environments.
-    With ``joins_steps``, so may a count or a list, as in M = 1, 2, 2, 4 for N = 4, 8, 16, 32, and any setting along T.
+    Such a setting may repeat a value if it was tuned or declared in a joint sweep, or is an agent's on an axis of
+    environments. With ``joins_steps``, so may a count or a list, as in M = 1, 2, 2, 4 for N = 4, 8, 16, 32, and any
+    setting along T.
     """
     positions = {cell.key: coordinate.read(cell) for cell in cells}
     tied = [names for cell in cells for names in cell.tied if coordinate.path.rpartition(".")[2] in names]
@@ -125,7 +149,8 @@ def _split_by_settings(
         texts = dict(zip(all_values, format_values(all_values.values()), strict=True))
         has_lists = any(isinstance(value, list | dict) for value in values.values())
         is_step = joins_steps and (has_lists or name.startswith("n_") or coordinate.is_horizon)
-        may_repeat = is_step or kind != coordinate.kind or any(name in names for names in tied)
+        is_tuned = kind == "agent" and any(path in cell.tuned for cell in cells)
+        may_repeat = is_step or is_tuned or kind != coordinate.kind or any(name in names for names in tied)
 
         if path not in _RUN_SETTINGS and _follows_sweep(positions, values, may_repeat):
             if coordinate.is_size and has_lists and kind == "environment":  # such as the K means: they go unsaid

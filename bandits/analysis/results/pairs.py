@@ -14,7 +14,7 @@ import numpy as np
 from ...errors import BadParameter, NotLogged, warn_at_caller
 from ...numerics.arrays import FloatArray, IntArray
 from ...simulation.declaring.goals import check_goal
-from ...text.comparisons import verdict_line
+from ...text.comparisons import describe_failure, verdict_line
 from ...text.wording import count
 from ..statistics.comparison import Comparison, Sample, compare_samples
 from ..statistics.crossed import Margins
@@ -117,7 +117,7 @@ def comparisons(
             if any(cut := (undecided[pair.agent], undecided[pair.other])):
                 pair = replace(pair, undecided=cut, separated=pair.separated and not cut[0])
             if pair.separated and winner.key in failures:
-                pair = replace(pair, caveat=f", but {pair.agent} has failed in other replications")
+                pair = replace(pair, caveat=describe_failure(pair.agent))
             elif pair.separated and {pair.agent, pair.other} <= stopping:
                 pair = replace(pair, caveat=_describe_worse_answers(log, winner, loser, column, t, alpha))
             pairs.append(pair)

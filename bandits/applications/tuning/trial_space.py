@@ -108,7 +108,7 @@ class TrialSpace:
         parsed = parse_ranges({target: values})[target]
         for value in parsed.values or (parsed.low, parsed.high):
             specs = self._experiment.sweep(target, [int(value) if parsed.whole else value]).trials
-            converted = [spec.parameters.get(target.partition(".")[2]) for spec in specs]
+            converted = [spec._played.get(target.partition(".")[2]) for spec in specs]
 
         if not parsed.values and all(type(value) is int for value in converted):
             return replace(parsed, whole=True)

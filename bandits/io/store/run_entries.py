@@ -93,7 +93,7 @@ class ChoiceEntry(TypedDict):
     chosen: str
     settings: int
     at_edge: list[str]
-    values: NotRequired[dict[str, Any]]  # of a trial's tuned parameters
+    values: NotRequired[dict[str, Any]]  # of the tuned parameters, by path
     failed: NotRequired[list[str]]  # the settings that have failed or diverged, each with the cause
 
 

@@ -70,6 +70,26 @@ def find_method_trial(spec: Spec) -> type[MethodTrial] | None:
     return target if isinstance(target, type) and issubclass(target, MethodTrial) and spec.takes("method") else None
 
 
+def list_played_parameters(trials: Sequence[Spec]) -> list[dict[str, Any]]:
+    """Return all parameters of each trial, with the defaults of the options that any trial gives the same method."""
+    given_options: dict[tuple[str, str], set[str]] = {}
+    methods = [find_method(spec) for spec in trials]
+    for spec, method in zip(trials, methods, strict=True):
+        if method is not None:
+            given_options.setdefault((spec.name, method.name), set()).update(spec.declared.get("options") or ())
+
+    all_played = []
+    for spec, method in zip(trials, methods, strict=True):
+        played = dict(spec._played)
+        if method is not None:
+            options = played.get("options") or {}
+            omitted = given_options[spec.name, method.name] - options.keys()
+            if defaults := spec.build()._list_default_options(method, omitted):
+                played["options"] = defaults | options
+        all_played.append(played)
+    return all_played
+
+
 def takes_path(spec: Spec, path: str) -> bool:
     """Return whether a trial has a parameter, or its method the option of a path such as ``options.omega``."""
     if not path.startswith(OPTIONS):
@@ -106,10 +126,10 @@ def _remove_changes(spec: Spec) -> str | None:
     return spec.title and spec.title.removesuffix(f"({format_parameters(spec.changed)})")
 
 
-def _flatten(spec: Spec) -> dict[str, Any]:
-    """Return the parameters of a trial by path, without those that choose its network."""
+def _flatten(spec: Spec, played: Mapping[str, Any] | None = None) -> dict[str, Any]:
+    """Return the declared or the ``played`` parameters of a trial by path, without those that choose its network."""
     pooled = read_trial_properties(spec)["pooled"]
-    values = {name: value for name, value in spec.declared.items() if name not in pooled}
+    values = {name: value for name, value in (played or spec.declared).items() if name not in pooled}
     if isinstance(values.get("options") or {}, Mapping):
         values |= {OPTIONS + name: value for name, value in (values.pop("options", None) or {}).items()}
     return values
@@ -147,6 +167,9 @@ def _list_settings(declared: Sequence[Spec], *, with_candidates: bool) -> list[S
     groups = list(group_by(pairs, lambda pair: compute_key(_flatten(pair[1]))).values())
     values = [_flatten(group[0][1]) for group in groups]
     paths = dict.fromkeys(path for row in values for path in row if any(row[path] != v.get(path) for v in values))
+    if len(groups) > 1:  # a setting at a default has that value, too
+        specs = [group[0][1] for group in groups]
+        values = list(map(_flatten, specs, list_played_parameters(specs)))
     return [
         Setting(
             values={path: row[path] for path in paths if path in row},

@@ -11,6 +11,7 @@ import inspect
 import json
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from dataclasses import asdict
 from functools import cached_property
 from typing import Any
 
@@ -29,6 +30,7 @@ from .values import to_json_data, to_plain_data
 
 _LIST_FORM = {"type": "list"}
 _TUPLE_FORM = {"type": "tuple"}
+DELAY_DEFAULTS = asdict(Arrivals())  # immediate feedback
 _DEFAULT_MARKER = "a former default"  # in place of a module, in the reference to code that is a default
 
 
@@ -224,6 +226,16 @@ def complete_parameters(
         if name not in later_parameters or not _is_default(entry, parameter, value):
             complete[name] = value
     return complete
+
+
+def list_defaults(entry: Entry) -> dict[str, Any]:
+    """Return the constructor's defaults as JSON data, without those that cannot be stored."""
+    defaults = {}
+    for name, parameter in read_parameters(entry.target).items():
+        if parameter.default is not parameter.empty:
+            with suppress(BadParameter, TypeError):
+                defaults[name] = json.loads(json.dumps(to_json_data(_store_default(entry, parameter).data)))
+    return defaults
 
 
 def _check_writable(entry: Entry, parameters: Mapping[str, Any]) -> None:

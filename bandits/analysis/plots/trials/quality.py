@@ -9,12 +9,15 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from ....errors import NotLogged
+from ....simulation.declaring.values import format_for_label
+from ....text.labels import as_call
 from ....text.numbers import count_text, number
+from ...results.coordinates import is_number, make_value_key
 from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import get_method_name, group_by_task
 from ...results.trials.summaries import direction, find_primary_metric
-from ...results.trials.variants import Variant, name_task, name_variants
+from ...results.trials.variants import Variant, flatten_parameters, name_task, name_variants
 from ..style import line_style, marker, plain_text, wrap_text
 from .axes import clip_to_unit_interval
 
@@ -59,10 +62,11 @@ class Panel(NamedTuple):
 def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     """Draw each variant's mean primary metric, with a 95 % interval, against the first cost in its ``counts``.
 
-    Each task has a panel. A line joins the best variants of a method. Controls and variants without any cost are grey
-    lines. If no cost is logged, variants stand side by side. Tasks that differ only in their budget, a task parameter
-    with the name of the first count, are drawn as one curve, with a panel for each headline metric. A variant then
-    stands at its budget, even if it has spent less.
+    Each task has a panel. A line joins the variants of a method along the option that sets the cost, such as a rank;
+    other options make other lines. Controls and variants without any cost are grey lines. If no cost is logged, variants
+    stand side by side. Tasks that differ only in their budget, a task parameter with the name of the first count, are
+    drawn as one curve, with a panel for each headline metric. A variant then stands at its budget, even if it has spent
+    less.
 
     Args:
         opened: Log of the run.
@@ -160,7 +164,44 @@ def _build_panel(log: NeuralLog, variants: Sequence[Variant], title: str, metric
             if position and _find_budget_parameter(variant):
                 position = variant.first.parameters[cost] or position
             points.append(Point(variant, name, position, row["mean"], row["low"], row["high"], better))
+    if len(group_by_task(variants)) == 1:
+        points = _split_curves(points)
     return Panel(title, metric, cost, points)
+
+
+def _split_curves(points: Sequence[Point]) -> list[Point]:
+    """Give each ablation of a method a curve of its own, unless the panel would then have too many curves."""
+    names = {}
+    for method, group in group_by(points, lambda point: point.method).items():
+        rows = [flatten_parameters(point.variant) for point in group]
+        first = group[0].variant.first
+        options = _list_splitting_options(rows, [point.cost for point in group], {*first.tuned, *first.pooled})
+        for point, row in zip(group, rows, strict=True):
+            names[point.variant.key] = as_call(
+                method, [f"{name}={format_for_label(row[name])}" for name in options if name in row]
+            )
+
+    if len(set(names.values())) > _MAX_CURVES:
+        return list(points)
+    return [replace(point, method=names[point.variant.key]) for point in points]
+
+
+def _list_splitting_options(rows: Sequence[dict[str, Any]], costs: Sequence[float], ignored: set[str]) -> list[str]:
+    """Return the options that differ, except the number that moves the cost most, and numbers that follow that one."""
+    columns = {name: [make_value_key(row.get(name)) for row in rows] for row in rows for name in row}
+    differing = {name: keys for name, keys in columns.items() if len(set(keys)) > 1 and name not in ignored}
+    numbers = {name: keys for name, keys in differing.items() if all(map(is_number, keys))}
+
+    def measure_spread(name: str) -> float:
+        groups = group_by(zip(numbers[name], costs, strict=True), lambda pair: pair[0]).values()
+        return float(np.ptp([np.mean([cost for _, cost in group]) for group in groups]))
+
+    axis = max(numbers, key=measure_spread, default=None)
+    if axis is None or not measure_spread(axis):
+        return list(differing)
+    n_positions = len(set(numbers[axis]))
+    following = {name for name, keys in numbers.items() if len({*zip(numbers[axis], keys, strict=True)}) == n_positions}
+    return [name for name in differing if name not in following]
 
 
 def _name_curves(variants: Sequence[Variant]) -> list[str]:

@@ -106,8 +106,8 @@ def front_note(front: list[ScoredTrial]) -> str:
     else:
         arguments = []
     for name, trials in by_name.items():
-        keys = [key for key in trials[0].settings if key in trials[0].info.parameters]
-        rows = [[trial.info.parameters[key] for key in keys] for trial in trials]
+        keys = [key for key in trials[0].settings if key in trials[0].info.played]
+        rows = [[trial.info.played[key] for key in keys] for trial in trials]
         if keys:
             values = rows if len(keys) > 1 else [value for (value,) in rows]
             targets = ",".join(f"{name}.{key}" for key in keys)

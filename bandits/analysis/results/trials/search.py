@@ -99,7 +99,7 @@ def select_settings(log: TrialRecords, trial: TrialFacts, names: list[str]) -> d
     """Return a trial's values of the named parameters, preceded by the trial's name if the search has several names."""
     several_names = len({other.trial_name for other in log.trials}) > 1
     settings = {"trial": trial.trial_name} if several_names else {}
-    return settings | {name: trial.parameters[name] for name in names if name in trial.parameters}
+    return settings | {name: trial.played[name] for name in names if name in trial.played}
 
 
 def _summarise_trial(log: TrialRecords, trial: TrialFacts, names: list[str], has_failed: bool) -> RankedTrial:
@@ -153,7 +153,7 @@ def describe_winner(log: TrialRecords, trials: list[RankedTrial]) -> list[str]:
 def selection_note(best: RankedTrial) -> str:
     """Return a warning of selection bias, with `bandits run` options for an unbiased evaluation of the winner."""
     name = best.info.trial_name
-    parameters = best.info.parameters
+    parameters = best.info.played
     arguments = ["--agents", name] if "trial" in best.settings else []
     for key in best.settings:
         if key in parameters:

@@ -10,6 +10,7 @@ import numpy as np
 import pyarrow.compute as pc
 
 from ....errors import BadParameter, NotLogged, did_you_mean
+from ....text.comparisons import describe_failure
 from ...statistics.comparison import LARGER_IS_BETTER, Comparison, compare_samples
 from ...statistics.intervals import Method
 from .data_names import SUBSET_MARK
@@ -195,7 +196,11 @@ def compare_variants(
         judged=better is not None,
         against=against,
     )
-    return [replace(pair, task=task) for pair in pairs]
+    failed = {variant.label for variant in variants if log.has_failed(variant)}
+    return [
+        replace(pair, task=task, caveat=describe_failure(pair.agent) if pair.separated and pair.agent in failed else "")
+        for pair in pairs
+    ]
 
 
 def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None = None) -> pd.DataFrame:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import pkgutil
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 from typing import Any, ClassVar, Literal, TypeVar, get_args, get_origin, overload
@@ -64,6 +64,12 @@ class Scheduler(LibraryMethod, Sampler):
     """A scheduler of diffusers, with the options of its constructor and of its step."""
 
     class_name: str
+
+    def _read_defaults(self, names: Collection[str]) -> dict[str, Any]:
+        """Return the defaults of some options. Unlike in diffusers, no scheduler clips its samples."""
+        options = _read_scheduler_options(self.class_name) if {*names} - {"spacing"} else {}
+        defaults = {name: option.default for name, option in options.items() if name in names}
+        return defaults | dict.fromkeys(defaults.keys() & {"clip_sample"}, False)
 
 
 @overload

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
@@ -22,6 +22,7 @@ __all__ = ["Tuner", "linear_layers", "register_tuner"]
 T = TypeVar("T", bound="type[Tuner]")
 
 _VIRTUAL_TOKENS = 8  # of prompt tuning and its relatives, for which peft has no default
+_FITTED_FIELDS = "(fan_in_fan_out|seed|prng_key)$"  # `Peft.adapt` chooses these for the model or the replication
 _NEEDS = {  # peft would silently train these as other methods
     "cpt": "a loss that the model computes itself",
     "shadow": "a loss that the model computes itself",
@@ -248,6 +249,16 @@ class TunerMethod(RegisteredMethod):
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class PeftMethod(TunerMethod, LibraryMethod):
     """A method of peft."""
+
+    def _read_defaults(self, names: Collection[str]) -> dict[str, Any]:
+        """Return the defaults of some fields of the configuration. None stands for a value that suits the model."""
+        tuner: Any = self.function
+        defaults = {}
+        for name, field in _list_fields(tuner.kind).items() if names else ():
+            if name in names and field.default is not dataclasses.MISSING:
+                defaults[name] = None if re.search(_FITTED_FIELDS, name) else field.default
+        own = {"num_virtual_tokens": _VIRTUAL_TOKENS, **tuner.preset}
+        return defaults | {name: value for name, value in own.items() if name in defaults}
 
 
 @cache

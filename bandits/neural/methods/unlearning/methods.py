@@ -197,7 +197,12 @@ class UnlearningTrial(MethodTrial):
     def _configure_method(self, name: str, options: Mapping[str, float] | None, study: str) -> Method:
         self.require_method(name)
         self._has_stored_tuning = options is None and name in TUNED.get(study, {})
-        return Method(name, (name,), options, study)
+        method = Method(name, (name,), options, study)
+        self._method_options = method.options
+        return method
+
+    def _override_defaults(self, defaults: dict[str, Any]) -> dict[str, Any]:
+        return defaults | {"weight_decay": 0.0} | self._method_options
 
     def has_stored_tuning(self) -> bool:
         """Return whether the options are those of `TUNED`."""

@@ -11,13 +11,13 @@ from ....behaviour import Behaviour
 from ....registry import Entry
 from ...memo import memoised
 from .. import releases
-from ..parameters import Resolved, complete_parameters, erase_types, restore_value
+from ..parameters import Resolved, complete_parameters, erase_types, list_defaults, restore_value
 from ..typed_values import Form, Typed, list_forms, split_value
 from .entry import asks_for_version, select_entry
 from .fields import SpecFields, map_specs
 from .given import store_new_values, store_values
 from .nesting import list_nested_parameters, read_nested_spec
-from .texts import format_call
+from .texts import format_nested
 
 _CACHE = "_last_resolved"  # an attribute beside the fields, so that copies start without it
 
@@ -47,7 +47,7 @@ def list_declared(spec: SpecFields) -> dict[str, Any]:
     """Return the parameters as JSON data, without any that were added after the specification was stored."""
     current = dict(resolve_parameters(spec).json_data)
     for name, inner in find_inner_specs(spec).items():
-        current[name] = _format_with_defaults(inner)
+        current[name] = format_nested(inner.name, list_declared(inner))
     if spec.defaults is None:
         return current
 
@@ -56,6 +56,17 @@ def list_declared(spec: SpecFields) -> dict[str, Any]:
         name: value for name, value in current.items() if name in spec.given or name in stored_defaults
     }
     return stored_parameters | stored_defaults
+
+
+@memoised
+def list_played(spec: SpecFields) -> dict[str, Any]:
+    """Return all values that the constructor gets, as JSON data: also the defaults that `list_declared` omits."""
+    played = list_declared(spec)
+    for name, value in (list_defaults(select_entry(spec)) | resolve_parameters(spec).json_data).items():
+        played.setdefault(name, value)
+    for name, inner in find_inner_specs(spec).items():
+        played[name] = format_nested(inner.name, list_played(inner))
+    return played
 
 
 def list_declared_forms(spec: SpecFields) -> dict[str, Form]:
@@ -153,8 +164,3 @@ def _pin_types(spec: SpecFields, values: dict[str, Typed]) -> dict[str, Typed]:
 
 def _attach_forms(spec: SpecFields, values: Mapping[str, Any]) -> dict[str, Typed]:
     return {name: Typed(data, spec.types.get(name)) for name, data in values.items()}
-
-
-def _format_with_defaults(spec: SpecFields) -> str:
-    """Return a nested specification with all its parameters, as text that `read_call` reads."""
-    return format_call(spec.name, {name: repr(value) for name, value in sorted(list_declared(spec).items())})

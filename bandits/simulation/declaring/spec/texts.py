@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
 
 from ..typed_values import Form, join_value
 from ..values import format_parameters, to_json_data
@@ -70,6 +71,11 @@ def format_call(name: str, values: Mapping[str, str]) -> str:
         return name
     arguments = ", ".join(f"{key}={value}" for key, value in values.items())
     return f"{name}({arguments})"
+
+
+def format_nested(name: str, parameters: Mapping[str, Any]) -> str:
+    """Return a nested specification with these parameters, as text that `read_call` reads."""
+    return format_call(name, {key: repr(value) for key, value in sorted(parameters.items())})
 
 
 def _format_value(data: object, form: Form) -> str:
