@@ -63,10 +63,10 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     """Draw each variant's mean primary metric, with a 95 % interval, against the first cost in its ``counts``.
 
     Each task has a panel. A line joins the variants of a method along the option that sets the cost, such as a rank;
-    other options make other lines. Controls and variants without any cost are grey lines. If no cost is logged, variants
-    stand side by side. Tasks that differ only in their budget, a task parameter with the name of the first count, are
-    drawn as one curve, with a panel for each headline metric. A variant then stands at its budget, even if it has spent
-    less.
+    other options make other lines. Controls and variants without any cost are grey lines. If no cost is logged,
+    variants stand side by side. Tasks that differ only in their budget, a task parameter with the name of the first
+    count, are drawn as one curve, with a panel for each headline metric. A variant then stands at its budget, even if
+    it has spent less.
 
     Args:
         opened: Log of the run.
