@@ -25,7 +25,7 @@ from bandits.scheduler import Settings
 SIZES = (1.0, 2.0, 3.0, 4.0)
 RATES = (1, 2, 3)
 HORIZON = 64
-SERIAL = Settings(backend="serial")
+IN_PROCESS = Settings(debug=True)
 
 HEAD = """
 from dataclasses import dataclass
@@ -211,15 +211,15 @@ class Draw:
             return simulate(study.environments, study.agents, horizon=HORIZON, replications=2), []
         if self.way == "tuned":
             target = "mine.options.rate" if self.form == "tuner" else "mine.rate"
-            run(study.sweep(target, RATES), paths[0], tune=2, settings=SERIAL)
+            run(study.sweep(target, RATES), paths[0], tune=2, settings=IN_PROCESS)
         elif self.way == "run":
-            run(study, paths[0], settings=SERIAL)
+            run(study, paths[0], settings=IN_PROCESS)
         else:
-            run(self.declare(self.grid[:1]), paths[0], settings=SERIAL)
+            run(self.declare(self.grid[:1]), paths[0], settings=IN_PROCESS)
             if self.way == "two folders":
                 paths.append(folder / "second")
                 study = self.declare(self.grid[1:])
-            run(study, paths[-1], settings=SERIAL)
+            run(study, paths[-1], settings=IN_PROCESS)
         return load(paths), paths
 
 

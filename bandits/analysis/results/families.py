@@ -186,8 +186,8 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
             continue
         row = rows.setdefault((point.panel, point.curve), {})
         if earlier := next((row[column] for column in columns if column in row), None):
-            if earlier.run == point.facts.run and earlier.defaults != point.facts.defaults:
-                continue  # one setting under two keys, such as no delay and delay=0
+            if _is_twin(earlier, point.facts, sweep.kind):
+                continue
             raise BadParameter(
                 f"{point.curve} was played twice with {against} = {columns[0]}, and the table has room for one: "
                 "load one run at a time"
@@ -198,9 +198,17 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
 
 def describe_omitted_environments(cells: Sequence[CellInfo], rows: Rows, against: str) -> list[str]:
     """Return a line that names the environments which `arrange_sweep` has left out, if there are any."""
-    shown = {cell.environment for row in rows.values() for cell in row.values()}
-    omitted = dict.fromkeys(cell.environment for cell in cells if cell.environment not in shown)
+    shown = {cell.environment: cell for row in rows.values() for cell in row.values()}
+    others = {cell.environment: cell for cell in cells if cell.environment not in shown}
+    omitted = [label for label, cell in others.items() if not any(_is_twin(cell, twin) for twin in shown.values())]
     return [f"Not shown, as {against} does not vary: {', '.join(omitted)}."] if omitted else []
+
+
+def _is_twin(cell: CellInfo, other: CellInfo, kind: str = "environment") -> bool:
+    """Return whether a run has played one setting under two keys, such as no delay and ``delay=0``."""
+    if cell.defaults == other.defaults or (cell.run, cell.name_of(kind)) != (other.run, other.name_of(kind)):
+        return False
+    return cell.settings_of(kind) == other.settings_of(kind)
 
 
 def list_swept_coordinates(cells: Sequence[CellInfo]) -> list[Coordinate]:

@@ -34,7 +34,7 @@ class Late:
     def update(self, arm, reward):
         pass
 """
-SERIAL = Settings(backend="serial")
+IN_PROCESS = Settings(debug=True)
 
 
 @pytest.fixture
@@ -45,7 +45,7 @@ def coins(plugin):
 
 def play(folder, environments, agents, **options):
     study = Experiment(name="study", environments=environments, agents=agents, horizon=20, replications=2, **options)
-    return run(study, folder, settings=SERIAL)
+    return run(study, folder, settings=IN_PROCESS)
 
 
 def test_stored_run_tells_a_given_default(coins, tmp_path):
@@ -128,7 +128,7 @@ def test_constant_default_is_no_coordinate(coins):
 @pytest.mark.parametrize(("values", "edges"), [([2, 5, 7], ["wait"]), ([3, 5, 7], ["wait"]), ([2, 5], [])])
 def test_tuning_counts_the_default_at_the_edge(coins, tmp_path, values, edges):
     study = Experiment(name="study", environments=[coins], agents=[agent("late")], horizon=20, replications=2)
-    run(study.sweep("late.wait", values), tmp_path / "run", tune=2, settings=SERIAL)
+    run(study.sweep("late.wait", values), tmp_path / "run", tune=2, settings=IN_PROCESS)
     (choice,) = RunFolder(tmp_path / "run").read_record().agent_tuning["agents"]
     assert (choice["at_edge"], choice["values"]) == (edges, {"wait": values[0]})
 

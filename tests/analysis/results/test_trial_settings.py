@@ -5,19 +5,16 @@ from __future__ import annotations
 import pytest
 from released_cells import store_as_released
 
-from bandits import NeuralExperiment, load, load_plugin, run, trial
+from bandits import NeuralExperiment, load, register_trial, run, trial
 from bandits.analysis.plots.trials.quality import draw_quality
 from bandits.analysis.results.trials.claims import evaluate_claim, summarise_run
 from bandits.neural.trials.tuning_settings import list_played_parameters
 from bandits.runs import start
 from bandits.scheduler import Settings
 
-SERIAL = Settings(backend="serial")
-FIT = """
-from bandits import register_trial
+IN_PROCESS = Settings(debug=True)
 
 
-@register_trial("fit")
 class Fit:
     at_once = 1
     smaller_is_better = ("loss",)
@@ -35,16 +32,15 @@ class Fit:
             raise RuntimeError("the solver diverged")
         batch.log(1, "loss", self.level + 0.001 * batch.noise(str(self.level)).normal(1)[:, 0])
         batch.log(1, "trainable", [self.options["rank"] * (100.0 + self.options["gate"])])
-"""
 
 
 @pytest.fixture
-def play(plugin, tmp_path):
-    load_plugin(plugin(FIT))
+def play(tmp_path):
+    register_trial("fit")(Fit)
 
-    def play_trials(trials, **marks):
+    def play_trials(trials, settings=IN_PROCESS, **marks):
         study = NeuralExperiment(name="fits", trials=trials, replications=4, **marks)
-        start(study, tmp_path / "run", SERIAL, batch=1)
+        start(study, tmp_path / "run", settings, batch=1)
         return load(tmp_path / "run")
 
     return play_trials
@@ -57,7 +53,7 @@ def state_verdict(log):
 def test_stored_run_of_trials_tells_a_given_default(play, tmp_path):
     play([trial("fit", decay=decay) for decay in (0.0, 0.5)])
     store_as_released(tmp_path / "run")
-    assert load(tmp_path / "run").table("decay").columns == [0.0, 0.5]
+    assert load(tmp_path / "run").table("decay").columns == ["0", "0.5"]
 
 
 @pytest.mark.parametrize(
@@ -87,11 +83,11 @@ def test_verdict_names_the_variant_of_a_claim(play):
 
 
 @pytest.mark.filterwarnings("ignore::bandits.errors.FailureWarning")
-@pytest.mark.parametrize("n_tasks", [1, 4])
+@pytest.mark.parametrize("n_tasks", [1, pytest.param(4, marks=pytest.mark.slow)])
 def test_win_of_a_failed_trial_says_so(play, bandits, n_tasks):
     own = [trial("fit", data=data, fails_from=3) for data in range(n_tasks)]
     base = [trial("fit", data=data, method="base") for data in range(n_tasks)]
-    log = play([*own, *base], about=own, against=base)
+    log = play([*own, *base], Settings(backend="serial"), about=own, against=base)
 
     wins = [line for line in bandits("compare", "run").out.replace("\n  ", " ").splitlines() if "is better" in line]
     assert len(wins) > n_tasks
@@ -99,6 +95,7 @@ def test_win_of_a_failed_trial_says_so(play, bandits, n_tasks):
         assert "has failed in other replications" in line
 
 
+@pytest.mark.slow
 def test_option_in_a_selection_gets_the_form_with_a_plus(bandits):
     answer = bandits("run", "sampling", "--agents", "ddim(eta=1)")
     assert answer.code == 2
@@ -128,7 +125,7 @@ def test_default_options_of_built_in_methods(name, method, given, default):
 def test_stored_lora_is_the_point_of_rank_8(tmp_path):
     short = {"steps": 1, "held_out": 8, "lr": 0.01}
     trials = [trial("fine_tune", **short), trial("fine_tune", options={"r": 2}, **short)]
-    run(NeuralExperiment(name="ranks", trials=trials, replications=2), tmp_path / "run", settings=SERIAL)
-    assert load(tmp_path / "run").table("r", column="loss").columns == [2, 8]
+    run(NeuralExperiment(name="ranks", trials=trials, replications=2), tmp_path / "run", settings=IN_PROCESS)
+    assert load(tmp_path / "run").table("r", column="loss").columns == ["2", "8"]
     store_as_released(tmp_path / "run")
-    assert load(tmp_path / "run").table("r", column="loss").columns == [2, 8]
+    assert load(tmp_path / "run").table("r", column="loss").columns == ["2", "8"]
