@@ -1,5 +1,8 @@
 """A reconstruction of the partially context-aware algorithm of Chawla et al. (2023).
 
+To read or edit the algorithm, take its plain form, a plug-in in one file:
+docs/algorithms/plain_chawla_context_aware.py, in the repository or the source distribution (not in the wheel).
+
 Groups of r peers know that they share a bandit, and talk directly, outside the graph. At the end of a phase, each
 learner asks a random partner as in `chawla_context_unaware`, and sends the peers that recommendation and the learner's
 own most played arm. The peers keep a sorted list of the M most recent distinct recommendations, and split the list into

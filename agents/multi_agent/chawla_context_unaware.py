@@ -1,5 +1,8 @@
 """A reconstruction of the context-unaware algorithm of Chawla et al. (2023).
 
+To read or edit the algorithm, take its plain form, a plug-in in one file:
+docs/algorithms/plain_chawla_context_unaware.py, in the repository or the source distribution (not in the wheel).
+
 A learner's context is the bandit that it learns; no learner knows which others share that bandit. Each learner plays
 UCB(alpha) on an active set, at first its sticky set. At the end of phase j, round ceil(j^beta), the learner asks a
 random partner for the arm that the partner played most in the phase. Then

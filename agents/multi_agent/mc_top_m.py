@@ -11,7 +11,7 @@ collision. A player begins on a random arm. Then, in every round:
 References:
     [1] Besson and Kaufmann, "Multi-Player Bandits Revisited", ALT 2018.
     [2] SMPyBandits, the authors' library: PoliciesMultiPlayers/RandTopM.py in https://github.com/SMPyBandits/SMPyBandits.
-        There, players try every arm once before they follow these rules.
+        There, players try every arm once before they follow these rules, and see the arm's draw in a collision, too.
 """
 
 from __future__ import annotations

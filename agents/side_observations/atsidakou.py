@@ -1,5 +1,8 @@
 """A reconstruction of the LP-based algorithm of Atsidakou et al. (2022) for Gaussian bandits with side observations.
 
+To read or edit the algorithm, take its plain form, a plug-in in one file:
+docs/algorithms/plain_atsidakou.py, in the repository or the source distribution (not in the wheel).
+
 Let ``information[j] = sum_i pulls[i] / sigma[i, j]^2``, and let s be the largest of the arms' least noise levels. With
 alpha > 4 and gamma in (0, 1), once every arm has been observed:
 

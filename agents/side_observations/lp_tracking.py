@@ -1,5 +1,8 @@
 """LP tracking: an asymptotically optimal agent for Gaussian bandits with side observations.
 
+To read or edit the algorithm, take its plain form, a plug-in in one file:
+docs/algorithms/plain_lp_tracking.py, in the repository or the source distribution (not in the wheel).
+
 Once every arm has been observed, with the exploration level
 
     f(t) = log(t) + c log(max(log(t), 1))

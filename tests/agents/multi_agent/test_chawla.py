@@ -2,73 +2,50 @@
 
 from __future__ import annotations
 
-import math
-
 import numpy as np
 import pytest
-from gossip import GAUSSIAN_RING, HORIZON, SIZE, TWO_BANDITS, UNEVEN_TEAMS, ReferenceGossip, build, play
+from gossip import GAUSSIAN_RING, STREAMS, TWO_BANDITS, UNEVEN_TEAMS, ReferenceGossip, build, play
+from plain_forms import import_plain_form
 
 from bandits import agent, environment, simulate
 from bandits.registry import lookup
 
 THREE_BANDITS = environment("collaborative", n_learners=15, n_bandits=3, n_arms=10)  # groups of 2, 2 and 1
-
-
-class ReferenceChawla(ReferenceGossip):
-    """`chawla_context_aware`; without r, `chawla_context_unaware`."""
-
-    n_dynamic = 0
-
-    def __init__(self, env, lane, *, r=None, recommendation="always", **shared):
-        super().__init__(env, lane, **shared)
-        self.has_peers = r is not None
-        self.recommendation = recommendation
-        self.groups = self.form_groups(r or 1)
-        self.recent = [[] for _ in self.learners]  # the M most recent distinct recommendations to the group
-
-    def gossip(self, t, askers):
-        most_played = [learner.find_most_played(sorted(learner.arms)) for learner in self.learners]
-        recommended = [most_played[self.find_partner(t, i)] for i in askers]
-
-        for i, group in enumerate(self.groups):
-            active = {most_played[peer] for peer in group}
-            if self.recommendation == "always" or recommended[i] not in self.recent[i]:
-                active.add(recommended[i])
-
-            if self.has_peers:
-                latest = sorted({recommended[peer] for peer in group})
-                self.recent[i] = list(dict.fromkeys(latest + self.recent[i]))[: self.n_bandits]
-                share = math.ceil(self.n_bandits / len(group))
-                rank = group.index(i)
-                active |= set(sorted(self.recent[i])[rank * share : (rank + 1) * share])
-
-            learner = self.learners[i]
-            sticky = learner.arms[: self.n_sticky]
-            learner.arms = sticky + sorted(active - set(sticky))
-            learner.phase_pulls.clear()
+FAULTS = {"message_delay": 9, "loss": 0.2, "away": [[2, 20, 70]]}  # with beta = 1.7, messages outlast their phase
+SHORT_PHASES = {"alpha": 0.7, "beta": 1.7}
+STICKY_OPTIONS = ("sticky", "sticky_size", "gamma")  # which the plain forms lack
 
 
 @pytest.mark.parametrize(
     ("env_spec", "parameters"),
     [
         (TWO_BANDITS, {}),
-        (GAUSSIAN_RING, {"alpha": 0.7, "beta": 1.7, "sticky_size": 5}),
+        (GAUSSIAN_RING, {"sticky_size": 5, **SHORT_PHASES}),
+        (UNEVEN_TEAMS.with_parameters(**FAULTS), SHORT_PHASES),
         (TWO_BANDITS, {"r": 3}),
+        (TWO_BANDITS, {"r": 4}),
         (THREE_BANDITS, {"r": 2}),
         (THREE_BANDITS, {"r": 2, "recommendation": "if_new"}),
-        (UNEVEN_TEAMS, {"r": 3, "alpha": 0.7, "beta": 1.7, "sticky": "random", "gamma": 0.6}),
+        (THREE_BANDITS.with_parameters(**FAULTS), {"r": 2, "recommendation": "if_new", **SHORT_PHASES}),
+        (UNEVEN_TEAMS.with_parameters(rewards="gaussian", sd=0.4, **FAULTS), {"r": 3, **SHORT_PHASES}),
+        (UNEVEN_TEAMS, {"r": 3, "sticky": "random", "gamma": 0.6, **SHORT_PHASES}),
     ],
     ids=lambda value: getattr(value, "name", str(value)),
 )
-def test_actions_match_the_recalled_pseudo_code(env_spec, parameters):
+def test_arms_and_messages_match_the_plain_form(env_spec, parameters):
     name = "chawla_context_aware" if "r" in parameters else "chawla_context_unaware"
     env, player = build(env_spec, agent(name, **parameters))
+    plain_env, _ = build(env_spec, agent(name, **parameters))
+    sticky_options = {key: value for key, value in parameters.items() if key in STICKY_OPTIONS}
+    others = {key: value for key, value in parameters.items() if key not in STICKY_OPTIONS}
+    plain = import_plain_form(name).Agent(plain_env.problem, STREAMS, **others)
+    if sticky_options:
+        for (i, lane), learner in np.ndenumerate(plain.learners):
+            gosine = ReferenceGossip(env, lane, **sticky_options)
+            learner.sticky = gosine.learners[i].arms[: gosine.n_sticky]
 
-    actions = play(env, player)
-
-    for lane in range(SIZE):
-        reference = ReferenceChawla(env, lane, **parameters)
-        assert (actions[:, :, lane] == reference.play(HORIZON)).all()
+    np.testing.assert_array_equal(play(env, player), play(plain_env, plain))
+    np.testing.assert_array_equal(env.network.messages, plain_env.network.messages)
 
 
 def test_peers_exchange_two_arms_in_each_phase():

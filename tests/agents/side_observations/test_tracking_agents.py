@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, replace
-from functools import cache, cached_property
+from functools import cache, cached_property, partial
+from unittest.mock import patch
 
 import numpy as np
 import pytest
+from plain_forms import import_plain_form
 
 from bandits import Problem, Streams, agent, environment, simulate
 from bandits.errors import BadParameter
@@ -18,7 +20,7 @@ from bandits.theory.information_lp import lower_bound
 
 INF = math.inf
 
-# --- reference implementations
+# --- reference implementations; those of `lp_tracking` and `atsidakou` are the plain forms in docs/algorithms
 
 
 @dataclass
@@ -72,51 +74,38 @@ def explore(state, counts, forcing_level, targets):
     return "track", state.find_best_observer(state.find_less_known(closest_rival))
 
 
-def explore_by_best_observers(state, a, b, targets):
-    counts = state.information / state.precision.max(axis=0)
-    forcing_level = a * (state.n_explored + 1) ** b / len(state.arms)
-    return explore(state, counts, forcing_level, targets)
-
-
-def satisfies_constraints(state, level):
-    gap = np.maximum(state.gap, state.gap[state.rivals].min())
-    return (state.information / level >= 2 / gap**2).all()
-
-
-def choose_by_lp_tracking(state, t, a=0.5, b=0.5, c=0.0):
-    level = math.log(t) + c * math.log(max(math.log(t), 1.0))
-    failed_tests = [j for j in state.rivals if state.log_likelihood_ratio[j] < level]
-    if not failed_tests:
-        return "exploit", state.leader
-
-    allocation = state.allocation.copy()
-    for j in failed_tests:
-        arm = state.find_less_known(j)
-        observer = state.find_best_observer(arm)
-        p = state.precision[observer, arm]
-        is_faint = 0 < state.precision[state.leader, arm] < p / level**2
-        if is_faint:
-            allocation[observer] = max(allocation[observer], 2 / (p * state.gap[j] ** 2))
-
-    return explore_by_best_observers(state, a, b, allocation * (level + 1 / math.sqrt(t)))
-
-
 def choose_by_wgs(state, t, alpha=2.01, a=0.5, b=0.5):
     level = 4 * alpha * math.log(t)
-    if satisfies_constraints(state, level):
-        return "exploit", state.leader
-    return explore_by_best_observers(state, a, b, state.allocation * level)
-
-
-def choose_by_atsidakou(state, t, alpha=4.01, gamma=0.5):
-    level = 4 * alpha * math.log(t)
-    if satisfies_constraints(state, level):
+    gap = np.maximum(state.gap, state.gap[state.rivals].min())
+    if (state.information / level >= 2 / gap**2).all():
         return "exploit", state.leader
 
-    s = state.sigma.min(axis=0).max()
-    forcing_level = (state.n_explored + 1) ** gamma / (2 * s**2 * len(state.arms))
-    allocation = lower_bound(state.mean, state.sigma, kind="lp").allocation
-    return explore(state, state.information, forcing_level, allocation * level)
+    counts = state.information / state.precision.max(axis=0)
+    forcing_level = a * (state.n_explored + 1) ** b / len(state.arms)
+    return explore(state, counts, forcing_level, state.allocation * level)
+
+
+def build_plain_form(name, sigma, priority, parameters):
+    """Return the class of docs/algorithms for one replication, with the built-in agent's order of ties."""
+    plain = import_plain_form(name).Agent(
+        Problem(n_arms=len(sigma)), len(sigma), sigma, np.random.default_rng(0), **parameters
+    )
+    plain.arms = np.argsort(-priority)
+    return plain
+
+
+def choose_by_plain_form(name, state, t, **parameters):
+    plain = build_plain_form(name, state.sigma, state.priority, parameters)
+    plain.pulls = state.pulls
+    plain.information = state.information
+    plain.weighted_sum = state.mean * state.information
+    plain.n_explored = state.n_explored
+
+    with patch.object(import_plain_form(name), "lower_bound", wraps=lower_bound) as solver:
+        arm = plain.select_arm(t)
+    if plain.n_explored == state.n_explored:
+        return "exploit", arm
+    return "track" if solver.called else "force", arm
 
 
 def choose_by_ossb(state, t, epsilon=0.01, gamma=0.0):
@@ -155,9 +144,9 @@ def choose_by_lp_thompson(state, t, sampled):
 
 
 RULES = {
-    "lp_tracking": choose_by_lp_tracking,
+    "lp_tracking": partial(choose_by_plain_form, "lp_tracking"),
     "wgs": choose_by_wgs,
-    "atsidakou": choose_by_atsidakou,
+    "atsidakou": partial(choose_by_plain_form, "atsidakou"),
     "ossb": choose_by_ossb,
 }
 
@@ -327,6 +316,31 @@ def test_actions_match_the_reference(spec, instance, rounds):
         assert arm == expected, f"round {t}, {step}"
 
     assert player.explored.tolist() == n_explored
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [agent("lp_tracking", a=0.3, b=0.9, c=1.7), agent("atsidakou", alpha=0.2, gamma=0.9)],
+    ids=lambda spec: spec.label,
+)
+def test_plain_form_plays_the_same_arms_from_its_own_observations(spec):
+    """Every arm has several observers. An arm's only observer would come first in the built-in agent's opening."""
+    sigma = np.array([[7, 4, INF, INF], [INF, 13, INF, 90], [INF, 26, 11, 70], [20, INF, 9, 12]])
+    env = environment("gaussian_side_observations", means=[9, 3, 1, 5], sigma=sigma).build(Streams(5, 4))
+    player = spec.build(env.problem, Streams(5, 4))
+    priorities = Streams(5, 4).ties.uniforms(0, 4).T
+    plain_forms = [build_plain_form(spec.name, sigma, priority, spec.given) for priority in priorities]
+
+    for t in range(1, 61):
+        action = player.act(t).copy()
+        assert [plain.select_arm(t) for plain in plain_forms] == action.tolist(), f"round {t}"
+
+        feedback = env.step(t, action)
+        player.update(t, action, feedback)
+        for plain, arm, samples in zip(plain_forms, action, feedback.observations.T, strict=True):
+            plain.update(arm, {j: samples[j] for j in np.flatnonzero(sigma[arm] < INF)})
+
+    assert [plain.n_explored for plain in plain_forms] == player.explored.tolist()
 
 
 @pytest.mark.parametrize("name", ["lp_tracking", "wgs"])
