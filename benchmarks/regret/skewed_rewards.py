@@ -2,15 +2,13 @@
 
     python benchmarks/regret/skewed_rewards.py
 
-Each agent is compared with its version that has one noise level for all arms. A replication is *stuck* if its second
-half loses over 90 % of what is lost without the most valuable arm. Ratios have paired 95 % intervals.
+A replication is *stuck* if its second half loses over 90 % of what is lost without the most valuable arm.
 """
 
 from collections.abc import Sequence
 
 import numpy as np
 from scipy.special import expit, logit, ndtri
-from tuned_controls import compare_means
 
 from bandits import Context, Feedback, Problem, agent, environment, register_environment, simulate
 from bandits.protocol import FloatArray
@@ -19,7 +17,6 @@ from bandits.simulation.specs import Spec
 HORIZON = 10_000
 SEED = 7300  # had no part in the design of the agents
 REPLICATIONS = {"linucb_auto": 200, "hashed_ucb": 48}
-SHARED_NOISE_VERSIONS = {"linucb_auto": 4, "hashed_ucb": 3}
 LEVELS = (np.arange(400) + 0.5) / 400
 BASKETS = {"log-normal": np.exp(0.8 * ndtri(LEVELS)), "Pareto": LEVELS**-0.4}  # equally likely multiples of a size
 FEATURES = ndtri(LEVELS)
@@ -95,15 +92,12 @@ def measure(parameters: dict, player: Spec) -> tuple[FloatArray, float]:
 
 
 def main() -> None:
-    print("| problem | agent | regret | stuck | ratio to one noise level | stuck with one noise level |")
-    print("|---|---|--:|--:|--:|--:|")
+    print("| problem | agent | regret | stuck |")
+    print("|---|---|--:|--:|")
     for title, parameters in PROBLEMS.items():
-        for name, version in SHARED_NOISE_VERSIONS.items():
+        for name in REPLICATIONS:
             regret, stuck = measure(parameters, agent(name))
-            shared_regret, shared_stuck = measure(parameters, agent(name, version=version))
-            ratio = compare_means(regret, shared_regret)
-            row = f"{regret.mean():,.0f} | {100 * stuck:.1f} % | {ratio} | {100 * shared_stuck:.1f} %"
-            print(f"| {title} | `{name}` | {row} |", flush=True)
+            print(f"| {title} | `{name}` | {regret.mean():,.0f} | {100 * stuck:.1f} % |", flush=True)
 
 
 if __name__ == "__main__":

@@ -42,7 +42,7 @@ a `bandits.errors.BindingWarning`. If a name has two meanings, the run stops and
 
 ## Helpers with the name of an optional method
 
-Up to release 0.6.0, these names were free. A method counts as your helper if another method of the class names it.
+Such a method counts as your helper if another method of the class names it.
 
 - The engine never calls a helper `begin`, `played`, `gap_of` or `answer`. But if the `answer()` of a new object is
   undecided, that method may also be a stopping rule, so the run asks.
@@ -52,8 +52,7 @@ Up to release 0.6.0, these names were free. A method counts as your helper if an
 
 ## Pins and stored runs
 
-An experiment with `release=`, a stored run and a saved policy keep the binding of their release. A class that is bound
-otherwise than in 0.7.0 has other keys, so an update plays its cells again."""
+An experiment with `release=`, a stored run and a saved policy keep the binding of their release."""
 
 
 def format_plain_names() -> str:
