@@ -239,7 +239,7 @@ def descend(work: Work, lower: FloatArray, cost: FloatArray) -> int:
 
 @inline
 def certify_solution(
-    matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cost: FloatArray, work: Work
+    matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cost: FloatArray, work: Work, tolerance: float
 ) -> bool:
     """Write the solution c (n,) and the dual y (m,), and check optimality by duality against the original matrix.
 
@@ -264,10 +264,11 @@ def certify_solution(
             plays = max(work.x[i], 0.0)
             c[label] = plays
             primal_value += cost[label] * plays
-            for j in range(m):
-                load[j] += plays * transposed[label, j]
+            if plays != 0.0:
+                for j in range(m):
+                    load[j] += plays * transposed[label, j]
     for j in range(m):
-        feasible &= load[j] >= lower[n + j] * (1.0 - _TOLERANCE)
+        feasible &= load[j] >= lower[n + j] * (1.0 - tolerance)
 
     for i in range(n):
         load[i] = 0.0
@@ -278,11 +279,12 @@ def certify_solution(
             j = label - n
             y[j] = rate
             dual_value += lower[label] * rate
-            for i in range(n):
-                load[i] += rate * matrix[j, i]
+            if rate != 0.0:
+                for i in range(n):
+                    load[i] += rate * matrix[j, i]
     for i in range(n):
-        feasible &= (load[i] <= cost[i] * (1.0 + _TOLERANCE)) | (cost[i] == 0.0)
-    return feasible and abs(primal_value - dual_value) <= _TOLERANCE * primal_value
+        feasible &= (load[i] <= cost[i] * (1.0 + tolerance)) | (cost[i] == 0.0)
+    return feasible and abs(primal_value - dual_value) <= tolerance * primal_value
 
 
 @kernel
@@ -316,7 +318,7 @@ def solve_in_work(
         if steps >= 0:
             age[0] += steps
             age[1] += steps
-            if certify_solution(matrix, transposed, lower, cost, work):
+            if certify_solution(matrix, transposed, lower, cost, work, _TOLERANCE):
                 return SOLVED if attempt == 0 else RESTARTED
         if cold:
             break
