@@ -118,13 +118,13 @@ def test_tasks_of_several_workers_shrink_only_towards_the_end(replications, firs
 
 @pytest.mark.parametrize(
     ("workers", "seconds", "least", "size"),
-    [(2, 0.03, 12, 30), (4, 0.03, 12, 15), (2, 0.4, 12, 20), (2, 0.4, 1, 5), (2, 0.03, 1, 30)],
+    [(2, 0.03, 12, 32), (4, 0.03, 12, 12), (2, 0.4, 12, 20), (2, 0.4, 1, 5), (2, 0.03, 1, 30)],
 )
 def test_batch_with_a_fixed_cost_is_split_only_for_workers_or_if_it_is_long(workers, seconds, least, size):
     queue = make_queue(A, replications=60)
     finish_measurement(queue, queue.next(workers), seconds=seconds, chunk=60, least=least)
 
-    assert queue.next(workers).count == size
+    assert queue.next(workers).count == size  # whole vectors, such as 32 + 28 and 12 + 3 * 16
 
 
 def test_compilation_is_predicted_apart_and_once_for_each_kind(monkeypatch):
