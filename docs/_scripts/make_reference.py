@@ -79,6 +79,8 @@ MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows
 NEURAL_NAMES = {
     "images": "load_image save_image",
     "noise": "Noise",
+    "training.declared": "Declared",
+    "training.recipe": "Draws Recipe",
     "training.networks": "Networks descend",
     "pipelines.denoisers": "load",
     "pipelines.pixels": "PixelDiffusion",
