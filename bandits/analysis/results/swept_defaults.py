@@ -142,17 +142,18 @@ def _find_swept_defaults(
 def _find_default(kind: Kind, declaration: _Declaration, path: str, *, imports: bool) -> Any:
     """Return a default from cells.parquet or from a built-in class. ``imports`` allows the import of a library."""
     name = path.rpartition(".")[2]
-    if declaration.played is not None and path in declaration.played:
-        return declaration.played[path]
+    recorded = (declaration.played or {}).get(path, _UNKNOWN)
     if kind == "trial" and name != path:
-        return _find_default_option(declaration, name) if imports else _UNKNOWN
+        return _find_default_option(declaration, name) if recorded is _UNKNOWN and imports else recorded
 
     owner = declaration.name_owner(path)
-    entry = None if owner in declaration.plain_names else find(kind, owner)
-    if declaration.played is None and entry is not None and entry.built_in:
-        defaults = list_defaults(entry) | getattr(entry.target, "former_defaults", {})
-        if name in defaults:
-            return defaults[name]
+    if owner not in declaration.plain_names and (entry := find(kind, owner)) and entry.built_in:
+        if name in getattr(entry.target, "naming_parameters", ()):  # these change no result
+            return _ABSENT
+        if declaration.played is None:
+            recorded = (list_defaults(entry) | getattr(entry.target, "former_defaults", {})).get(name, _UNKNOWN)
+    if recorded is not _UNKNOWN:
+        return recorded
 
     if kind == "environment" and name in DELAY_DEFAULTS:
         is_in_other_layer = any(other.rpartition(".")[2] == name for other in declaration.stated)

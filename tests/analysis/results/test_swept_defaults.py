@@ -148,7 +148,8 @@ def test_every_default_of_the_built_in_classes_is_recorded_and_can_be_recovered(
                     n_omitted += 1
                     default = json.loads(json.dumps(to_json_data(parameter.default)))
                     assert spec._played[name] == default, (entry.name, name)
-                    assert kind == "trial" or recover_default(spec, name) == default, (entry.name, name)
+                    if kind != "trial" and name not in getattr(entry.target, "naming_parameters", ()):
+                        assert recover_default(spec, name) == default, (entry.name, name)
     assert n_omitted > 10
 
 
