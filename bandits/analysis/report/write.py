@@ -13,7 +13,7 @@ from ..plots import as_svg, draw, kinds_for
 from ..plots.draw import SINGLE_INSTANCE_KINDS
 from ..plots.files import sanitise_file_name
 from ..results.cells import by_environment, expand_instances
-from ..results.families import families
+from ..results.families import describe_unknown_defaults, families
 from ..results.identification import choose_usual_metric
 from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
@@ -97,6 +97,7 @@ def _draw_sweeps(log: Log, by_horizon: Log, show: Show) -> tuple[dict[str, str],
         show(k / len(axes), f"drawing against {against}")
         try:
             drawn = select_for_sweep(log if against == "horizon" else by_horizon, against)
+            omissions += describe_unknown_defaults(drawn.cells, against)
             if len({point.curve for point in families(drawn.cells, against).points}) > MOST_AGENTS:
                 omissions.append(f"No figure against {against}: it would have more than {MOST_AGENTS} curves.")
                 continue

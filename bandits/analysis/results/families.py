@@ -102,12 +102,8 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
         BadParameter: There is no such parameter, or it takes one value only.
     """
     coordinate = _resolve_coordinate(cells, target)
-    if unknown := {getattr(cell, coordinate.kind): cell for cell in cells if coordinate.name in cell.unknown}:
-        warn_at_caller(
-            f"The run does not record the default {coordinate.path} of {join_first_names(list(unknown), 'and')}, so "
-            f"that value is missing from the axis: give {coordinate.path} its value in the study, and run the study "
-            "again into the same folder."
-        )
+    for line in describe_unknown_defaults(cells, target):
+        warn_at_caller(line)
 
     points = _build_points(cells, coordinate)
     swept = [point for point in points if point.is_swept]
@@ -202,6 +198,20 @@ def describe_omitted_environments(cells: Sequence[CellInfo], rows: Rows, against
     others = {cell.environment: cell for cell in cells if cell.environment not in shown}
     omitted = [label for label, cell in others.items() if not any(_is_twin(cell, twin) for twin in shown.values())]
     return [f"Not shown, as {against} does not vary: {', '.join(omitted)}."] if omitted else []
+
+
+def describe_unknown_defaults(cells: Sequence[CellInfo], against: str) -> list[str]:
+    """Return a line that names the cells whose run does not record their value of a parameter, if there are any."""
+    if not any(cell.unknown for cell in cells):
+        return []
+    axis = _resolve_coordinate(cells, against)
+    if not (labels := list(dict.fromkeys(getattr(cell, axis.kind) for cell in cells if axis.name in cell.unknown))):
+        return []
+    return [
+        f"The run does not record the default {axis.path} of {join_first_names(labels, 'and')}, whose results are thus "
+        f"not at their place on the axis: give {axis.path} its value in the study, and run the study again into the "
+        "same folder."
+    ]
 
 
 def _is_twin(cell: CellInfo, other: CellInfo, kind: str = "environment") -> bool:

@@ -68,7 +68,7 @@ def test_unrecorded_default_gets_a_warning_whose_remedy_keeps_the_results(coins,
     play(tmp_path / "run", [coins], agents)
     store_as_released(tmp_path / "run")
     with pytest.warns(UserWarning, match="does not record the default wait of late,.*run the study again"):
-        load(tmp_path / "run").pivot("wait")
+        assert "does not record the default wait" in load(tmp_path / "run").table("wait").to_latex()
 
     log = play(tmp_path / "run", [coins], [agent("late", wait=2), *agents[1:]])
     assert log.pivot("wait").to_dict("records") == [{1: 1.0, 2: 2.0, 5: 5.0}]
