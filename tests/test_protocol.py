@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from bandits import Problem, interfaces, protocol
+from bandits import Bound, Problem, interfaces, protocol
 from bandits.protocol import Abilities, Traits
 from bandits.registry import entries
 
@@ -103,3 +103,11 @@ def test_protocol_subclass_must_implement_the_methods():
 def test_numpy_scalars_are_valid_declarations():
     assert Abilities.of(type("Told", (), {"uses_horizon": np.True_})).uses_horizon
     assert Traits.of(type("Table", (), {"most_rounds": np.int64(7)})).most_rounds == 7
+
+
+@pytest.mark.parametrize("constants", [5, 5.0, np.float32(5), np.array(5.0), [5.0]], ids=repr)
+def test_bound_takes_a_number_or_a_list(constants):
+    bound = Bound("own", constants, allocation=[np.nan, 2])
+    assert bound.constant == 5.0
+    assert bound.at(np.array([100])) == pytest.approx([5 * np.log(100)])
+    assert (bound.allocation / 2)[1] == 1.0

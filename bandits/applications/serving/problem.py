@@ -153,7 +153,8 @@ def check_servable(agent: Spec, problem: Problem) -> None:
     for name, shape in (("noise_sd", (n,)), ("observation_sd", (n, n)), ("looks", (slate_size,))):
         value = vars(problem)[name]  # bypass the attribute, which would make a sparse graph dense
         actual_shape = (value.n_arms,) * 2 if isinstance(value, FeedbackGraph) else np.shape(value)
-        if value is not None and actual_shape != shape:
+        is_common_level = name == "noise_sd" and actual_shape in ((), (1,))
+        if value is not None and actual_shape != shape and not is_common_level:
             raise BadParameter(f"{name} must have the shape {shape} for {n} arms, got {actual_shape}")
     for name in ("arm_names", "arm_values", "arm_groups", "prices"):
         if (value := getattr(problem, name)) is not None and len(value) != n:

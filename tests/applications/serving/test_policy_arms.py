@@ -130,3 +130,20 @@ def test_groups_of_the_arms_reach_the_agent_and_the_file(tmp_path):
             policy.update(t, float(arm % 2))
             arms.append(arm)
     assert shown[0] != shown[1]
+
+
+@pytest.mark.parametrize("name", ["ucb1", "thompson_gaussian"])
+def test_one_noise_level_serves_like_a_level_for_each_arm(name, tmp_path):
+    def serve(noise_sd):
+        policy = Policy(name, Problem(n_arms=3, noise_sd=noise_sd), seed=1)
+        arms = []
+        for _ in range(2):
+            for _ in range(15):
+                t, arm = policy.act()
+                policy.update(t, 0.3 * arm + np.sin(t))
+                arms.append(arm)
+            policy.save(tmp_path / "policy.npz")
+            policy = Policy.load(tmp_path / "policy.npz")
+        return arms
+
+    assert serve(0.4) == serve(np.full(3, 0.4)) != serve(4.0)
