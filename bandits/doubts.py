@@ -1,8 +1,8 @@
 """Doubts: the warnings that are stored with a cell or trial, and shown wherever its result is shown.
 
 The category decides. A plain `UserWarning` is a doubt, so a new warning cannot be lost by oversight. So is NumPy's
-warning of a NaN in a user's code. Advice on speed and progress has the category `AdviceWarning`. Failures and broken
-assumptions have their own records.
+warning of a NaN in a user's code, except in the opening. Advice on speed and progress has the category `AdviceWarning`.
+Failures and broken assumptions have their own records.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ _NAN = re.compile("invalid value encountered")
 _FILTERS = (("always", None, UserWarning, None, 0), ("default", _NAN, RuntimeWarning, None, 0))  # in `warnings.filters`
 
 _recorded: ContextVar[list[str]] = ContextVar("doubts")
+_is_opening: ContextVar[bool] = ContextVar("is_opening", default=False)
 
 
 @contextmanager
@@ -44,16 +45,15 @@ def record_doubts() -> Iterator[list[str]]:
         is_nan = isinstance(notice.message, RuntimeWarning) and _NAN.match(text)
         if not (is_nan or isinstance(notice.message, UserWarning)):
             return True
-        if (text, notice.user_line) in forwarded:
-            return False
 
-        if type(notice.message) is UserWarning:
-            doubts[:] = join_doubts(doubts, [text])
-        with warnings.catch_warnings():
-            warnings.filters = usual_filters
-            warnings.showwarning = show_as_usual
-            notice.warn()
-        if is_nan and notice.user_line:  # if a filter has raised the warning, there is no NaN
+        if (text, notice.user_line) not in forwarded:
+            if type(notice.message) is UserWarning:
+                doubts[:] = join_doubts(doubts, [text])
+            with warnings.catch_warnings():
+                warnings.filters = usual_filters
+                warnings.showwarning = show_as_usual
+                notice.warn()
+        if is_nan and notice.user_line and not _is_opening.get():  # if a filter has raised the warning, there is no NaN
             remedy = 'If that is intended, put the line under np.errstate(invalid="ignore")'
             doubts[:] = join_doubts(doubts, [f"a NaN was computed at {notice.user_line} ({text}). {remedy}"])
         forwarded.add((text, notice.user_line))
@@ -90,6 +90,13 @@ def collected_warnings(name_subject: Callable[[], str] = str) -> Iterator[dict[s
 
     with warnings.catch_warnings(action="always", category=UserWarning), intercept_warnings(collect):
         yield notices
+
+
+def set_opening(is_opening: bool) -> None:
+    """Begin or end the rounds before every arm can have a reward, in which a right agent may compute 0 / 0."""
+    _is_opening.set(is_opening)
+    with warnings.catch_warnings():  # makes Python forget which warnings it has shown, so that a later NaN is noticed
+        pass
 
 
 def note_doubts(*texts: str) -> None:

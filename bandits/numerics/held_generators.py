@@ -1,8 +1,10 @@
-"""New seeds for the random generators that a user's object holds."""
+"""The random generators that a user's object holds: their states, and new seeds."""
 
 from __future__ import annotations
 
+import pickle
 import random
+import sys
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache, partial
@@ -14,6 +16,7 @@ import numpy as np
 Generator = random.Random | np.random.Generator | np.random.RandomState
 
 _WITHOUT_GENERATORS = (int, float, str, np.ndarray, type, ModuleType)
+_MAX_PARTS = 2000  # of one object that are searched: its data may be large
 
 
 def reseed_generators(holder: object, seed: int) -> None:
@@ -30,6 +33,34 @@ def reseed_generators(holder: object, seed: int) -> None:
 @lru_cache(maxsize=8192)  # the checks before a run build the same few replications again and again
 def _make_state(kind: type[np.random.BitGenerator], seed: int, position: int) -> Mapping[str, Any]:
     return kind([seed, position, 1]).state
+
+
+def list_own_generators(holder: object, skipped: type) -> list[object]:
+    """Return the generators of NumPy, Python and torch in an object, outside the package's objects and ``skipped``."""
+    torch_generator = getattr(sys.modules.get("torch"), "Generator", random.Random)
+    parts = [holder]
+    visited_ids = set()
+    generators = []
+    for value in parts:  # breadth first, so the list grows
+        if isinstance(value, (*_WITHOUT_GENERATORS, skipped)) or id(value) in visited_ids:
+            continue
+        visited_ids.add(id(value))
+        if isinstance(value, (Generator, torch_generator)) and not isinstance(value, random.SystemRandom):
+            generators.append(value)
+        elif len(parts) < _MAX_PARTS and not str(type(value).__module__).startswith("bandits."):
+            parts += _list_parts(value)[: _MAX_PARTS // 10]
+    return generators
+
+
+def read_generator_state(generator: Any) -> bytes:
+    """Return a value that is equal for two generators if their further draws are."""
+    if isinstance(generator, np.random.Generator):
+        return pickle.dumps(generator.bit_generator.state)
+    if isinstance(generator, np.random.RandomState):
+        return pickle.dumps(generator.get_state(legacy=False))
+    if isinstance(generator, random.Random):
+        return pickle.dumps(generator.getstate())
+    return bytes(generator.get_state().numpy().tobytes())
 
 
 def _find_generators(value: object, visited_ids: set[int]) -> Iterator[Generator]:

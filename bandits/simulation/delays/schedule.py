@@ -106,6 +106,11 @@ class Arrivals:
         return not self.together or self.batch_every > 1
 
     @property
+    def can_be_late(self) -> bool:
+        """Whether a reward may arrive after the next choice, unlike one that is either immediate or missing."""
+        return self.usual > 1
+
+    @property
     def constant(self) -> int:
         """The delay in rounds, for a model with a constant delay."""
         return int(min(self.shortest, NEVER / 2))

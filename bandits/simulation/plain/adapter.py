@@ -9,8 +9,11 @@ from dataclasses import fields
 from inspect import Parameter
 from typing import Any, ClassVar, cast
 
+import numpy as np
+
 from ...behaviour import Behaviour
 from ...io.plugins.sources import is_installed
+from ...numerics.arrays import BoolArray
 from ...registry import AdapterBase
 from ..delays.schedule import Arrivals
 from ..memo import memoised
@@ -30,6 +33,7 @@ class Adapter(AdapterBase):
     """
 
     binding: ClassVar[Reading]
+    _is_playing: BoolArray  # of agents and learners: the lanes that have objects, and have not ended, (B,)
 
     @classmethod
     def declare(cls, binding: Reading) -> dict[str, Any]:
@@ -82,6 +86,19 @@ class Adapter(AdapterBase):
     def describe(cls) -> dict[str, str]:
         """Return what the constructor and each method get."""
         return describe_binding(cls.binding)
+
+    def sample_objects(self) -> dict[int, object]:
+        """Return the user's objects of the first two replications, by the number of the replication."""
+        raise NotImplementedError
+
+    def list_playing_lanes(self) -> list[int]:
+        """Return the lanes whose objects are still called."""
+        lanes: list[int] = np.flatnonzero(self._is_playing).tolist()
+        return lanes
+
+    def stop_lanes(self, has_ended: BoolArray) -> None:
+        """Call the objects of these lanes, (B,), no more."""
+        self._is_playing &= ~has_ended
 
     def _bind_given(self, parameters: Collection[str]) -> Reading:
         """Return the binding for these parameters. It is the class's own, unless no `Spec` has chosen the class."""

@@ -7,21 +7,21 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-_adapters: ContextVar[list[Any] | None] = ContextVar("adapters", default=None)
+_lists: ContextVar[tuple[list[Any], ...]] = ContextVar("adapters", default=())
 
 
 @contextmanager
 def collect_adapters() -> Iterator[list[Any]]:
     """Collect the adapters of plain classes that this thread constructs inside a ``with`` block."""
     adapters: list[Any] = []
-    token = _adapters.set(adapters)
+    token = _lists.set((*_lists.get(), adapters))
     try:
         yield adapters
     finally:
-        _adapters.reset(token)
+        _lists.reset(token)
 
 
 def announce_adapter(adapter: object) -> None:
-    """Add a newly constructed adapter to the list of `collect_adapters`, if there is one."""
-    if (adapters := _adapters.get()) is not None:
+    """Add a newly constructed adapter to the list of each enclosing `collect_adapters`."""
+    for adapters in _lists.get():
         adapters.append(adapter)

@@ -6,7 +6,7 @@ import hashlib
 import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
-from itertools import repeat
+from itertools import compress, repeat
 from typing import Any, Protocol
 
 import numpy as np
@@ -32,6 +32,7 @@ from .arguments import (
 from .calls import Method
 from .factory import collect_constructor_values, make_batch
 from .hooks import read_shared_propensities
+from .late_rewards import RoundMemory, warn_of_lost_choice
 from .offers import CONTEXT_ROLES
 from .problems import split_problem
 from .released import Reading, read_class, read_object
@@ -62,6 +63,8 @@ class PlainAgent(Adapter):
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         self._problem = problem
+        self._first = streams.first
+        self._is_playing = np.arange(streams.size) < streams.used
         construct = partial(self._make_policies, streams, parameters)
         binding = read_object(self._bind_given(parameters), construct, problem, parameters=parameters)
         self._select = binding.methods["act"]
@@ -82,6 +85,12 @@ class PlainAgent(Adapter):
         if problem.box is not None:
             self.point = np.repeat(problem.box.mean(axis=1, keepdims=True), streams.size, axis=1)
             self.remembers += ("point",)
+
+        self._memory = RoundMemory.of(binding.make, problem)
+        if self._memory is not None:
+            self.play_round = np.zeros(streams.size, dtype=np.int64)
+            self.remembers += ("play_round",)
+        warn_of_lost_choice(self._policies[0], self._select, self._learn, self._memory, problem)
 
         self._offer_hooks(binding)
         announce_adapter(self)
@@ -126,6 +135,10 @@ class PlainAgent(Adapter):
         """Return the user's object in a lane, in a list; none if the lane only fills the batch."""
         return self._policies[lane : lane + 1]
 
+    def sample_objects(self) -> dict[int, object]:
+        """Return the objects of the first two replications."""
+        return dict(enumerate(self._policies[:2], self._first))
+
     def _begin_round(self, t: int, context: Any) -> None:
         """Keep the values of a round that a delayed ``update`` may need."""
         self.context = context
@@ -137,6 +150,9 @@ class PlainAgent(Adapter):
         self._begin_round(t, context)
         lanes = self._lanes_to_ask(t, context)
         actions = self._call(self._select, lanes, self._cut_round(self._select, t, lanes))
+        if self._memory is not None:
+            self.play_round = np.full(self._is_playing.size, t)
+            self._memory.save(t, self._policies, lanes)
 
         if self._problem.box is not None:
             self._store_points(lanes, actions)
@@ -189,13 +205,21 @@ class PlainAgent(Adapter):
             absent = self._problem.absent(t)
             changed |= (absent != self._absent).any(axis=0)
             self._absent[:] = absent
-            filler = np.atleast_2d(self._arms)[:, self._used :]
-            filler[:] = self._absent[:, self._used :].argsort(axis=0, kind="stable")[: len(filler)]  # available arms
+            self._replace_absent_arms()
 
         self._asked = t
         self._last = context_copy
-        lanes: list[int] = np.flatnonzero(changed[: self._used]).tolist()
+        lanes: list[int] = np.flatnonzero(changed & self._is_playing).tolist()
         return lanes
+
+    def _replace_absent_arms(self) -> None:
+        """Keep the action valid in the lanes that ask no object."""
+        arms = np.atleast_2d(self._arms)
+        for lane in np.flatnonzero(~self._is_playing):
+            if self._absent[arms[:, lane], lane].any():
+                available = np.flatnonzero(~self._absent[:, lane])[: len(arms)]
+                arms[:, lane] = -1
+                arms[: available.size, lane] = available
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Update all objects."""
@@ -203,17 +227,22 @@ class PlainAgent(Adapter):
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Update the policies that ``seen`` marks."""
-        lanes = np.flatnonzero(seen[: self._used]).tolist()
+        lanes = np.flatnonzero(seen & self._is_playing).tolist()
         columns = self._cut_round(self._learn, t, lanes)
         columns |= cut_feedback(self._learn, self._problem, action, feedback, lanes)
-        columns["reward"] = np.asarray(feedback.reward[seen], dtype=np.float64).tolist()
+        columns["reward"] = np.asarray(feedback.reward[lanes], dtype=np.float64).tolist()
         columns["arm"] = columns["arms"] = self._cut_actions(action, lanes)
         if "chosen_features" in self._learn.call.names:
             columns["chosen_features"] = select_chosen_features(columns["context"], columns["arm"])
         if self._problem.n_places is not None and "observations" in columns:  # without the empty positions
             pairs = zip(columns["observations"], cut(action >= 0, lanes), strict=True)
             columns["observations"] = [outcomes[is_filled] for outcomes, is_filled in pairs]
-        self._call(self._learn, lanes, columns)
+
+        if self._memory is None:
+            self._call(self._learn, lanes, columns)
+            return
+        plays = zip(lanes, self.play_round[lanes].tolist(), strict=True)
+        self._memory.call_update(self._learn, self._policies, self._switch, plays, columns)
 
     def _cut_actions(self, action: IntArray, lanes: Sequence[int]) -> list[Any]:
         return cut_actions(self._problem, action if self._problem.box is None else self.point, lanes)
@@ -221,12 +250,14 @@ class PlainAgent(Adapter):
     # --- optional methods, which the constructor makes public if the objects have them
 
     def _ask(self, name: str, **columns: Iterable[Any]) -> list[Any]:
-        """Call an optional method of every object, and return a result for each lane."""
-        return self._fill_batch(self._call(self._hooks[name], range(self._used), {"t": repeat(self._asked), **columns}))
+        """Call an optional method of every object that still plays, and return a result for each lane."""
+        lanes = self.list_playing_lanes()
+        return self._fill_batch(self._call(self._hooks[name], lanes, {"t": repeat(self._asked), **columns}))
 
     def _fill_batch(self, results: list[Any]) -> list[Any]:
-        """Repeat the first result in the lanes that have no object."""
-        return results + results[:1] * (self._arms.shape[-1] - self._used)
+        """Repeat the first result in the lanes that ask no object."""
+        remaining = iter(results)
+        return [next(remaining) if is_playing else results[0] for is_playing in self._is_playing.tolist()]
 
     def _answer(self) -> IntArray:
         return np.array(check_answers(self._hooks["answer"], self._ask("answer")), dtype=np.int64)
@@ -238,7 +269,8 @@ class PlainAgent(Adapter):
         return stack_numbers(self._ask("estimate"), (self._problem.n_arms,), "the result of estimate")
 
     def _estimate_rewards(self, context: Any) -> FloatArray:
-        columns = cut_round(self._hooks["estimate_rewards"], self._problem, self._asked, context, range(self._used))
+        lanes = self.list_playing_lanes()
+        columns = cut_round(self._hooks["estimate_rewards"], self._problem, self._asked, context, lanes)
         estimates = self._ask("estimate_rewards", **columns)
         return stack_numbers(estimates, (self._problem.n_arms,), "the result of estimate_rewards")
 
@@ -246,13 +278,14 @@ class PlainAgent(Adapter):
         n_arms = self._problem.n_arms
         if not self._shares_propensities:
             return stack_numbers(self._ask("propensities"), (n_arms,), "the result of propensities")
-        results = [
-            read_shared_propensities(policy, self._hooks["propensities"], t, n_arms) for policy in self._policies
-        ]
+        policies = compress(self._policies, self._is_playing)
+        results = [read_shared_propensities(policy, self._hooks["propensities"], t, n_arms) for policy in policies]
         return stack_numbers(self._fill_batch(results), (n_arms,), "the result of propensities")
 
     def _played(self, t: int, action: IntArray) -> None:
-        self._ask("played", arm=self._cut_actions(action, range(self._used)))
+        self._ask("played", arm=self._cut_actions(action, self.list_playing_lanes()))
+        if self._memory is not None:
+            self._memory.save(t, self._policies, self.list_playing_lanes())
 
 
 def derive_seeds(streams: Streams) -> list[int]:

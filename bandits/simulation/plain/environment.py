@@ -171,6 +171,10 @@ class PlainEnvironment(Adapter):
                 return True
         return False
 
+    def sample_objects(self) -> dict[int, object]:
+        """Return the objects of the first two replications."""
+        return dict(enumerate(self._objects[:2], self._streams.first))
+
     def draws_graphs(self) -> bool:
         """Return whether each replication has a feedback graph of its own."""
         return self._own_graphs is not None

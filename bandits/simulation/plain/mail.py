@@ -46,7 +46,7 @@ class Traffic(NamedTuple):
 Leg = Callable[[int, set[int]], Traffic]  # exchanges the messages of a round over one set of links, in some lanes
 
 
-def repeat_exchanges(t: int, network: Network, legs: Sequence[Leg], n_lanes: int) -> None:
+def repeat_exchanges(t: int, network: Network, legs: Sequence[Leg], lanes: set[int]) -> None:
     """Exchange messages once, or with ``max_exchanges`` above 1 until no node sends.
 
     Each lane stops by itself, so that it does not depend on its batch.
@@ -55,12 +55,11 @@ def repeat_exchanges(t: int, network: Network, legs: Sequence[Leg], n_lanes: int
         t: Round.
         network: The network, with the limit on exchanges.
         legs: The parts of one exchange: among the learners, or to the server and back.
-        n_lanes: Number of lanes that have learners.
+        lanes: The lanes whose learners still play.
 
     Raises:
         PlayError: A node still sends after the last exchange that is allowed.
     """
-    lanes = set(range(n_lanes))
     for number in range(network.max_exchanges + 1):
         with network.open_exchange(number):
             traffic = [leg(t, lanes) for leg in legs]
@@ -127,7 +126,7 @@ class Mail:
             arrives = self.carry(t, sizes)[links, lanes]
             self._under_way.setdefault(t + self.network.delay, []).extend(compress(messages, arrives))
 
-        due = self._under_way.pop(t, [])
+        due = [message for message in self._under_way.pop(t, []) if message.lane in active]
         for message in due:
             receivers[message.receiver, message.lane].receive(t, message.sender, message.copy())
         return Traffic(set(lanes), {message.lane for message in due})

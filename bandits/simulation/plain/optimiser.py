@@ -30,6 +30,7 @@ from ...numerics.streams import Streams
 from ...protocol import Feedback, FloatArray, IntArray, Problem
 from ...registration import make_decorator
 from .adapter import Adapter
+from .adapter_list import announce_adapter
 from .agent import derive_seeds
 from .factory import make_object
 from .released import Reading, read_class, read_object
@@ -105,6 +106,15 @@ class OptimiserAgent:
 
 class PlainOptimiser(OptimiserAgent, Adapter):
     """Plays a user's optimiser, whose arguments are bound by name."""
+
+    def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
+        super().__init__(problem, streams, **parameters)
+        self._first = streams.first
+        announce_adapter(self)
+
+    def sample_objects(self) -> dict[int, object]:
+        """Return the parts of the first two optimisers, among which is the user's object."""
+        return dict(enumerate(map(vars, self._optimisers[:2]), self._first))
 
     @classmethod
     def declare(cls, binding: Reading) -> dict[str, Any]:

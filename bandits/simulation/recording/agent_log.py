@@ -17,7 +17,7 @@ import numpy as np
 
 from ...errors import PlayError
 from ...interfaces import SupportsLogColumns, find_optional_methods, supports
-from ...numerics.arrays import FloatArray
+from ...numerics.arrays import BoolArray, FloatArray
 from ...protocol import Agent, Problem
 from ..delays.agent import DelayedAgent
 from ..plain.calls import list_parameters
@@ -49,6 +49,14 @@ class SupportsPlainObjects(Protocol):
     @abstractmethod
     def objects_of(self, lane: int) -> list[Any]:
         """Return the objects of a lane, one for each learner; none if the lane only fills up the batch."""
+
+    @abstractmethod
+    def list_playing_lanes(self) -> list[int]:
+        """Return the lanes whose objects are still called."""
+
+    @abstractmethod
+    def stop_lanes(self, has_ended: BoolArray) -> None:
+        """Call the objects of these lanes no more."""
 
 
 def list_players(player: object) -> list[object]:
@@ -93,7 +101,7 @@ def _find_log(player: Agent, n_arms: int, shape: tuple[int, ...]) -> AgentLog | 
         return _find_log(player.agent, n_arms, shape)
 
     if supports(player, SupportsPlainObjects):
-        return partial(_read_objects, player, shape) if has_log_columns(player) else None
+        return partial(_read_objects, player, shape, {}) if has_log_columns(player) else None
     return partial(_read_columns, player, shape) if _logs_columns(player) else None
 
 
@@ -154,13 +162,18 @@ def _read_columns(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> 
     return columns
 
 
-def _read_objects(player: SupportsPlainObjects, shape: tuple[int, ...], t: int) -> Columns:
-    """Gather the columns of the objects of a plain class."""
+def _read_objects(player: SupportsPlainObjects, shape: tuple[int, ...], latest: Columns, t: int) -> Columns:
+    """Gather the columns of a plain class's objects. Once all have answered, only the names in ``latest`` matter."""
+    lanes = player.list_playing_lanes()
+    if latest and not lanes:
+        return latest
+
+    lanes = lanes or [0]
     columns: Columns = {}
-    for lane in range(shape[-1]):
+    for lane in lanes:
         for learner, user_object in enumerate(player.objects_of(lane)):
             object_columns = _read_columns(user_object, (), t)
-            if lane == learner == 0:
+            if (lane, learner) == (lanes[0], 0):
                 columns = {name: np.full((*values.shape, *shape), np.nan) for name, values in object_columns.items()}
             if object_columns.keys() != columns.keys():
                 raise PlayError("log(t) of the agent must name the same columns in every replication and learner")
@@ -170,6 +183,7 @@ def _read_objects(player: SupportsPlainObjects, shape: tuple[int, ...], t: int) 
                 if columns[name].shape != (*values.shape, *shape):
                     raise PlayError(f"log(t) of the agent must give '{name}' the same length in every replication")
                 columns[name][..., *position] = values
+    latest |= columns
     return columns
 
 

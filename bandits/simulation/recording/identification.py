@@ -17,6 +17,8 @@ from ...protocol import Agent, Environment, Feedback
 from ..checking.used_names import is_package_code
 from ..outcomes import find_outcomes, play_outcomes, why_no_outcomes
 from ..wrappers.copies import Copies
+from .agent_log import SupportsPlainObjects, has_log_columns, unwrap
+from .trace import Traced
 
 _UNKNOWN_GAP = (
     "the gap of a recommended arm is unknown, so wrong, optimal and simple_regret have missing values: give the "
@@ -40,6 +42,7 @@ class Answers:
     def __init__(self, agent: SupportsRecommendation, environment: Environment, size: int) -> None:
         self.is_unjudged = np.zeros(size, dtype=np.bool_)
         self._get_answer = agent.answer
+        self._player = unwrap(getattr(agent.answer, "__self__", None))
         self._get_best_arm = _find_best_arm_method(environment)
         self._get_gap = find_gap_method(environment, size)
         self._n_arms = environment.problem.n_arms
@@ -74,8 +77,14 @@ class Answers:
                 on_stop(t, stopped)  # first, because judging an answer may take a further step of a plain environment
         if n_playing < self._n_playing:
             self._judge(t, (self._samples == t) & (self._answers >= 0))
+        if supports(self._player, SupportsPlainObjects):
+            self._player.stop_lanes(self._mark_ended_lanes())
         self._n_playing = n_playing
         return n_playing == 0
+
+    def _mark_ended_lanes(self) -> BoolArray:
+        """Return the lanes of the agent inside the wrappers whose further plays change nothing in the log."""
+        return ~self.playing
 
     def _read_answers(self) -> IntArray:
         """Return the agent's present answer in each replication."""
@@ -149,6 +158,15 @@ class TeamAnswers(Answers):
         self._are_copies = isinstance(getattr(agent.answer, "__self__", None), Copies)
         self._network = environment.problem.network
         self.messages, self.bits = np.zeros((2, *shape), dtype=np.int64)
+
+        design = environment.problem.design
+        is_logged = isinstance(agent, Traced) or (self._are_copies and has_log_columns(self._player))
+        self._plays_matter = is_logged or design is None or design.is_coupled  # those of a copy after its answer
+
+    def _mark_ended_lanes(self) -> BoolArray:
+        if not self._are_copies:
+            return ~self.playing
+        return ~(self.playing.repeat(len(self._arms)) if self._plays_matter else self._counts.T.ravel())
 
     def _read_answers(self) -> IntArray:
         """Return the answer of learner 0 where all learners have answered, and else -1."""

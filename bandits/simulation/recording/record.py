@@ -31,6 +31,7 @@ _RESERVED_FOR_AGENTS = _RESERVED | {  # plus optional columns, whose names only 
     "instance",
 }  # fmt: skip  # a list of names
 _GAP_TOLERANCE = 1e-12  # a smaller regret counts as 0: sums over a slate or over states depend on their order
+_ROUNDING_SHARE = 1e-4  # of the largest gap: an optimum may be computed in single precision, or by a solver
 
 
 class Rows(NamedTuple):
@@ -248,6 +249,13 @@ class Record:
             is_missing = (log["answer"] >= 0) & self._answers.is_unjudged
             log |= {name: np.ma.array(log[name], mask=is_missing) for name in log.keys() & {"wrong", "optimal"}}
         return log
+
+    def has_negative_gaps(self) -> bool:
+        """Return whether the column ``optimal`` rests on a regret that is negative beyond rounding."""
+        if self._gaps is None or "optimal" in self._environment_columns:
+            return False
+        largest = self._gaps.max(where=np.isfinite(self._gaps), initial=0.01)
+        return bool(self._gaps.min() < -_ROUNDING_SHARE * largest)
 
     def _add_optimal(self, log: dict[str, Any]) -> dict[str, Any]:
         """Add the column ``optimal`` to a log, if the environment knows the gaps."""

@@ -37,6 +37,7 @@ Entries = dict[Hashable, Callable[[], object]]  # see `ClassCompiler.add_entries
 Adapter = PlainAgent | PlainEnvironment | PlainLearners
 
 _NO_SWITCH = GeneratorSwitch([])
+_REMEMBERS = "remembers is not compiled under delays: let update take the context, or keep a queue in the class"
 
 _with_idle_learners: WeakSet[ClassCompiler] = WeakSet()
 
@@ -48,6 +49,8 @@ class CompiledAgent(PlainAgent):
 
     def list_entries(self, compiler: ClassCompiler) -> Entries:
         """Choose the loops, and return the functions that compile their methods."""
+        if self._memory is not None:
+            raise NotCompilable(_REMEMBERS)
         self._compiler = compiler
         self._class = type(self._policies[0])
         self._loops = _find_loops(self._class, {"act": self._select, "update": self._learn}, self._problem)
@@ -95,7 +98,7 @@ class CompiledAgent(PlainAgent):
         inputs = loop.gather(self._problem, t, self.context, action, feedback)
         if self._source is not None:
             inputs = inputs._replace(slots=self._source.slots)
-        loop.launch(self._compiled, t, self._table[seen[: self._used]], inputs)
+        loop.launch(self._compiled, t, self._table[(seen & self._is_playing)[: self._used]], inputs)
 
 
 class CompiledEnvironment(PlainEnvironment):
@@ -237,6 +240,8 @@ class CompiledPopulation(PlainLearners):
         self._repeats_exchanges = self._sends and network is not None and network.max_exchanges > 1
         if self._repeats_exchanges and network is not None and network.delay:
             raise NotCompilable("several exchanges of delayed messages are not compiled: leave out max_exchanges")
+        if self._memory is not None:
+            raise NotCompilable(_REMEMBERS)
 
         self._compiler = compiler
         self._class = type(self._learners[0, 0])
@@ -304,11 +309,17 @@ class CompiledPopulation(PlainLearners):
             self._exchange_messages(t)
 
     def _select_players(self, t: int) -> IntArray:
-        if self._problem.all_learners_play:
+        if self._problem.all_learners_play and "answer" not in self._hooks:
             return self._table
-        is_due = self._problem.mask_idle(t, np.zeros_like(self._action)) >= 0
+        is_due = (self._problem.mask_idle(t, np.zeros_like(self._action)) >= 0) & self._is_playing
         players: IntArray = self._table[is_due.T[: self._streams.used].ravel()]
         return players
+
+    def stop_lanes(self, has_ended: BoolArray) -> None:
+        """Call the objects of these lanes no more, and drop their messages."""
+        super().stop_lanes(has_ended)
+        for mail in self._mails:
+            mail.stop_lanes(has_ended)
 
     def _exchange_messages(self, t: int) -> None:
         if self._repeats_exchanges or not self._mails:

@@ -118,6 +118,12 @@ class CompiledMail:
         self._carry()
         return Traffic(lanes, lanes)
 
+    def stop_lanes(self, has_ended: BoolArray) -> None:
+        """Collect and deliver no more messages in these lanes, (B,)."""
+        self._senders = self._senders[~has_ended[self._senders[:, LANE]]]
+        for arrives in self._arrives.values():
+            arrives[:, has_ended] = False
+
     def _prepare_sending(self, t: int, senders: IntArray) -> partial[bool]:
         """Return the kernel that collects the messages of round t. A round with an attack is never captured."""
         network = self._mail.network
