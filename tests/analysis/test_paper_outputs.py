@@ -190,7 +190,9 @@ def test_heat_map_has_the_means_of_pandas_and_one_colour_scale(teams_run):
 
 
 def test_heat_map_splits_by_other_settings_repeats_an_unswept_agent_and_leaves_gaps():
-    worlds = [environment(Adverts, size=size, M=m) for size, m in ((2, 0.5), (2, 0.9), (4, 0.5), (4, 0.9))]
+    worlds = [
+        environment(Adverts, size=size, M=m) for size, m in ((2, 0.5), (2, 1.0), (4, 0.5), (4, 1.0))
+    ]  # 1 is the default
     log = simulate(worlds, [agent("ucb1", c=0.5), agent("ucb1", c=3), "uniform"], horizon=20, replications=3)
     regret = log.summary()["regret"].to_numpy().reshape(2, 2, 3)  # size, M, agent
 
@@ -199,9 +201,23 @@ def test_heat_map_splits_by_other_settings_repeats_an_unswept_agent_and_leaves_g
     np.testing.assert_allclose(panels["ucb1 on adverts(size=4)"], regret[1, :, :2].T)
     np.testing.assert_allclose(panels["uniform on adverts(size=2)"], [regret[0, :, 2]] * 2)
 
+    assert len(log.select(environments=["size=4,M=1"]).cells) == 3
+
     three = log.select(["uniform"], ["size=2", "M=0.5"])
     (drawn,) = read_heatmaps(three.plot("heatmap", against="size,M")).values()
     np.testing.assert_allclose(drawn, [regret[:, 0, 2], [regret[0, 1, 2], np.nan]])
+
+
+def test_heat_map_takes_a_size_and_averages_over_draws():
+    graphs = [
+        environment("gaussian_side_observations", graph="random", n_arms=n_arms, density=density, draw=draw)
+        for density in (0.2, 0.8)
+        for n_arms in (3, 4)
+        for draw in range(2)
+    ]
+    log = simulate(graphs, "uniform", horizon=10, replications=2)
+    (drawn,) = read_heatmaps(log.plot("heatmap", against=["K", "density"], over="draw")).values()
+    np.testing.assert_allclose(drawn, log.summary()["regret"].to_numpy().reshape(2, 2, 2).mean(axis=2))
 
 
 @pytest.mark.parametrize(

@@ -488,7 +488,7 @@ def band_of(t: IntArray, values: FloatArray | Margins, kind: BandKind = "t", lev
     margins = values if isinstance(values, Margins) else Margins(values)
     values = margins.values
 
-    if kind in RANGE_BANDS:
+    if kind == "quantiles" or kind == "quartiles":
         share = 0.5 if kind == "quartiles" else level
         low, middle, high = quantiles(values, ((1 - share) / 2, 0.5, (1 + share) / 2))
     elif kind == "median":

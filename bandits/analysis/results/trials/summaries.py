@@ -49,8 +49,8 @@ def summary(
     Returns:
         Columns cell (the first of the variant), trial, task, metric, step, replications, items, networks, mean, low,
         high, sd, median, shared (whether replications share items or networks, so that the interval is from
-        `bandits.analysis.statistics.crossed`), count (whether the metric measures work) and seconds (of a worker, per
-        replication).
+        `bandits.analysis.statistics.crossed`), count (whether the metric measures work) and seconds (the running time
+        of a replication).
     """
     import pandas as pd
 
