@@ -123,6 +123,7 @@ SECTIONS = {
         Card("Non-linear rewards", "Four agents on wheel bandits and tables.", "contextual.md", "contextual.svg"),
         Card("Corrupted rewards", "An adversary flips the first rewards.", "examples/corrupted_rewards.py"),
         Card("A torch agent", "A network learns digits from bandit feedback.", "neural-agents.md", "neural-agents.png"),
+        Card("NeuralUCB as released", "The training recipes of two public programs.", "examples/neural_ucb_recipe.py"),
     ],
     "Reinforcement learning": [
         Card(
