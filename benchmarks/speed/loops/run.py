@@ -83,13 +83,15 @@ def main() -> None:
     """Measure all libraries on one core, print the table, and compare the regrets."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--jax", metavar="PYTHON", help="the Python of a virtual environment with JAX")
+    parser.add_argument("--passes", type=int, default=PASSES, help="each takes about 5 minutes")
+    options = parser.parse_args()
     pythons = dict.fromkeys(("bandits", "NumPy", "Numba"), sys.executable)
-    if jax_python := parser.parse_args().jax:
-        pythons["JAX"] = jax_python
+    if options.jax:
+        pythons["JAX"] = options.jax
     if hasattr(os, "sched_setaffinity"):  # JAX starts a thread for each core that it may use
         os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
 
-    passes = [{library: measure_library(library, python) for library, python in pythons.items()} for _ in range(PASSES)]
+    passes = [{name: measure_library(name, python) for name, python in pythons.items()} for _ in range(options.passes)]
     loops = {library: select_fastest([results[library] for results in passes]) for library in pythons}
     engine = loops.pop("bandits")
     print_table(engine, loops)
