@@ -218,9 +218,8 @@ def test_missing_bound_error_names_the_environment():
         extras=("pulls",),
     )
 
-    for draw in (draw_ratio, draw_allocation):
-        with pytest.raises(NotLogged, match=r"random \(no bound is known\)"):
-            draw(log)
+    with pytest.raises(NotLogged, match=r"random \(no bound is known\)"):
+        draw_ratio(log)
 
 
 def test_older_folder_without_the_allocation_still_loads(folder, tmp_path):
@@ -236,8 +235,7 @@ def test_older_folder_without_the_allocation_still_loads(folder, tmp_path):
     assert log.allocation()["bound"].isna().all()
 
     draw_ratio(log)
-    with pytest.raises(NotLogged, match="not stored by an older version"):
-        draw_allocation(log)
+    assert "plays of each arm" in draw_allocation(log).get_label()
 
 
 def read_notes(axes) -> str:
