@@ -11,8 +11,9 @@ scale. With features for each arm, they are 50 units, 2 passes, a rate of 0.1, a
 With a shared context, the rate falls as 1 / n once there are n > 2 K (d + 1) observations, down to a tenth. This rule
 is this project's own: with noisy rewards, steps of a constant large size would keep fitting the noise.
 
-With little noise, the agents are nearly greedy, and can miss large rewards that are rare, as on the `wheel`. Then set
-``scale`` to about a tenth of the largest reward.
+The defaults are not the best everywhere. On long runs with few features, a tuned `neural_ucb` can have less regret.
+With little noise, the agents are nearly greedy, and can miss rare large rewards, as on the `wheel`: then tune
+``scale``, from about a tenth of the largest reward.
 
 Differences from [3] and [4]: the steps are normalised, training is rarer, the output weights are regressed, each block
 has its own biases, and the widths are larger. docs/examples/neural_ucb_recipe.py follows the training of [3].

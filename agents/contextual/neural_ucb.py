@@ -18,8 +18,9 @@ features goes with all arms, every arm has output weights of its own, and all sh
 a block of its own in a vector that is K times as long. The regret bounds of [1] and [2], for very wide networks and the
 full Z, do not hold for these simplifications. The width of [1] has no factor ``ridge``, which is 1 by default.
 
-Both agents are weaker than the published baselines, even with a tuned scale. The causes are the shared hidden units,
-large first weights, and little training. `neural_ucb_auto` and `neural_thompson_auto` mend these.
+On images and non-linear rewards, both agents are weaker than the published baselines, even with a tuned scale. The
+causes are the shared hidden units, large first weights, and little training. `neural_ucb_auto` and
+`neural_thompson_auto` remove these causes.
 
 References:
     [1] Zhou, Li and Gu, "Neural Contextual Bandits with UCB-based Exploration", ICML 2020, Algorithm 1.
