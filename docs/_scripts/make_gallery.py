@@ -144,6 +144,9 @@ SECTIONS = {
             "ddpm.png",
             (0.705, 0, 1, 0.46),
         ),
+        Card(
+            "Training objectives", "Three paths from data to noise, tuned equally.", "examples/diffusion_objectives.py"
+        ),
         Card("LoRA fine-tuning", "An adapter teaches DistilBERT sentiment.", "examples/lora_sentiment.py"),
         Card("GLUE", "The table of a LoRA paper: methods by tasks.", "examples/glue.py", crop=(0.66, 0.06, 1, 0.93)),
     ],
