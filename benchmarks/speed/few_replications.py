@@ -4,8 +4,9 @@
     python benchmarks/speed/few_replications.py --before ../old/.venv/bin/python --agents gosine --replications 2 10
 
 Times are CPU nanoseconds per round of one replication, inside the compiled loop and so without the setup of a batch.
-The contestants take turns. A play of the engine is timed in slices, and the least time of each slice counts; of a Numba
-loop, the fastest play counts. With --before, the script fails if the two versions give different logs.
+A shared machine changes its speed from one second to the next. So a play is cut into slices, and after each slice the
+other version plays the same slice, and a Numba loop has a turn. The table has the median of the plays' times, and
+of their ratios. With --before, the script fails if the two versions give different logs.
 """
 
 from __future__ import annotations
@@ -13,17 +14,18 @@ from __future__ import annotations
 import argparse
 import hashlib
 import json
+import os
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable
-from contextlib import ExitStack
 from functools import cache, partial
 from pathlib import Path
 from typing import Any, NamedTuple
 from unittest.mock import patch
 
 import numpy as np
+import pandas as pd
 
 from bandits import agent, environment, simulate
 from bandits.simulation.playing.compiled_loop import CompiledLoop
@@ -31,10 +33,10 @@ from bandits.simulation.playing.compiled_loop import CompiledLoop
 sys.path.insert(0, str(Path(__file__).with_name("loops")))
 import problems
 
-SLICES = 20
-HORIZON = 10_000  # a shorter study of few replications would not use the compiled loop
+SLICES = 10
+HORIZON = 30_000  # of narrow batches
+LOOP_ROUNDS = 300_000  # of a turn of a Numba loop, which plays replications one by one: a few show the time of all
 MIN_ROUNDS = 10**6  # of all replications together, from which a shorter horizon uses the compiled loop
-LOOP_REPLICATIONS = 4  # a Numba loop plays one replication after another, so a few show the time of all
 ARMS = environment("gaussian", means=problems.UCB_MEANS)
 COINS = environment("bernoulli", means=np.linspace(0.1, 0.9, 10))
 CYCLE = environment("gaussian_side_observations", means=problems.CYCLE_MEANS, graph="cycle")
@@ -58,13 +60,10 @@ WORKLOADS = {
 
 
 class Timing(NamedTuple):
-    """The CPU seconds of each slice of a play, divided by its rounds and replications, and a hash of its log."""
+    """The CPU nanoseconds per round of one replication, and a hash of the log."""
 
-    slices: list[float]
-    log_hash: str = ""
-
-
-Contestant = Callable[[str, int, int], Timing]  # takes the name of an agent, the replications and the horizon
+    nanoseconds: float
+    log_hash: str
 
 
 def choose_horizon(replications: int, rounds: int) -> int:
@@ -73,26 +72,29 @@ def choose_horizon(replications: int, rounds: int) -> int:
     return horizon + -horizon % SLICES
 
 
-def time_engine(name: str, replications: int, horizon: int) -> Timing:
-    """Time the compiled loop of `simulate`."""
+def time_engine(name: str, replications: int, horizon: int, before_slice: Callable[[], object]) -> Timing:
+    """Time the compiled loop of `simulate`, and call ``before_slice`` once for each slice."""
     player = agent(name, alpha=1.0, ridge=1.0) if name == "linucb" else agent(name)
     play_rounds, run_table = CompiledLoop.play, CompiledLoop._run
     length = horizon // SLICES
-    seconds = np.zeros(SLICES)
+    seconds: dict[int, float] = {}  # by slice
 
     def play_slice(loop: CompiledLoop, t: int, checkpoint: int, recorded: tuple[int, ...]) -> int:
         return play_rounds(loop, t, min(checkpoint, t - t % length + length), recorded)
 
     def time_table(loop: CompiledLoop, table: Any, first: int, *arguments: Any) -> int:
+        number = (first - 1) // length
+        if number not in seconds:
+            before_slice()
         start = time.process_time()
         last = run_table(loop, table, first, *arguments)
-        seconds[(first - 1) // length] += time.process_time() - start
+        seconds[number] = seconds.get(number, 0.0) + time.process_time() - start
         return last
 
     with patch.multiple(CompiledLoop, play=play_slice, _run=time_table):
         log = simulate(WORKLOADS[name], player, horizon=horizon, replications=replications, checkpoints=20)
     numbers = log.to_pandas()[["t", "replication", "reward", "regret"]].to_numpy(dtype=float)
-    return Timing((seconds / horizon / replications).tolist(), hashlib.sha256(numbers.tobytes()).hexdigest())
+    return Timing(1e9 * sum(seconds.values()) / horizon / replications, hashlib.sha256(numbers.tobytes()).hexdigest())
 
 
 @cache
@@ -109,31 +111,47 @@ def find_loop(name: str) -> problems.Play | None:
     return loops.replicate(*instances[name]) if name in instances else None
 
 
-def time_loop(name: str, replications: int, horizon: int) -> Timing:
-    """Time the Numba loop of an agent."""
-    play = find_loop(name)
-    assert play is not None
-    played = min(replications, LOOP_REPLICATIONS * HORIZON // horizon)
-
-    start = time.process_time()
-    play(played, horizon)
-    return Timing([(time.process_time() - start) / horizon / played])
-
-
-def time_other_version(process: subprocess.Popen[str], name: str, replications: int, horizon: int) -> Timing:
-    """Let the process of another version run `time_engine`."""
+def ask(process: subprocess.Popen[str], request: object) -> Any:
+    """Send a request to the other version, and return its reply: None before each slice, and then its `Timing`."""
     assert process.stdout is not None
-    print(json.dumps([name, replications, horizon]), file=process.stdin, flush=True)
-    return Timing(*json.loads(process.stdout.readline()))
+    print(json.dumps(request), file=process.stdin, flush=True)
+    return json.loads(process.stdout.readline())
 
 
-def measure(contestants: dict[str, Contestant], name: str, size: int, options: argparse.Namespace) -> dict[str, float]:
-    """Return each contestant's nanoseconds per round of one replication. Exit if two logs differ."""
-    horizon = choose_horizon(size, options.rounds)
-    plays = [{title: play(name, size, horizon) for title, play in contestants.items()} for _ in range(options.repeats)]
-    if len({timing.log_hash for timings in plays for timing in timings.values()} - {""}) > 1:
-        sys.exit(f"The logs of {name} with {size} replications differ.")
-    return {title: 1e9 * np.min([timings[title].slices for timings in plays], axis=0).sum() for title in contestants}
+def serve() -> None:
+    """Play the requests of `ask`, and wait for a further request before each slice."""
+    while request := sys.stdin.readline():
+        timing = time_engine(*json.loads(request), before_slice=partial(input, "null\n"))
+        print(json.dumps(timing), flush=True)
+
+
+def time_play(name: str, size: int, horizon: int, other: subprocess.Popen[str] | None) -> dict[str, float]:
+    """Return each contestant's nanoseconds per round of one replication. Exit if the versions' logs differ."""
+    play_loop = find_loop(name)
+    played = min(size, LOOP_ROUNDS // horizon)
+    loop_seconds = []
+    reply = ask(other, [name, size, horizon]) if other else None
+
+    def let_others_play() -> None:
+        nonlocal reply
+        if other and reply is None:
+            reply = ask(other, None)
+        if play_loop:
+            start = time.process_time()
+            play_loop(played, horizon)
+            loop_seconds.append(time.process_time() - start)
+
+    timing = time_engine(name, size, horizon, let_others_play)
+    times = {"now": timing.nanoseconds}
+    if other:
+        while reply is None:
+            reply = ask(other, None)
+        times["before"], log_hash = reply
+        if log_hash != timing.log_hash:
+            sys.exit(f"The logs of {name} with {size} replications differ.")
+    if play_loop:
+        times["Numba"] = 1e9 * float(np.mean(loop_seconds)) / horizon / played
+    return times
 
 
 def print_row(title: str, cells: Iterable[str]) -> None:
@@ -141,18 +159,20 @@ def print_row(title: str, cells: Iterable[str]) -> None:
     print(f"{title:24}" + "".join(f"{cell:>9}" for cell in cells), flush=True)
 
 
-def compare(engines: dict[str, Contestant], options: argparse.Namespace) -> None:
+def compare(other: subprocess.Popen[str] | None, options: argparse.Namespace) -> None:
     """Print the times and their ratios for each agent."""
     print_row("replications", map(str, options.replications))
     for name in options.agents:
-        contestants = engines | ({"Numba": time_loop} if find_loop(name) else {})
-        columns = [measure(contestants, name, size, options) for size in options.replications]
+        columns = []
+        for size in options.replications:
+            horizon = choose_horizon(size, options.rounds)
+            columns.append(pd.DataFrame(time_play(name, size, horizon, other) for _ in range(options.repeats)))
 
         print(name)
-        for title in contestants:
-            print_row(f"  {title}", (f"{times[title]:,.0f}" for times in columns))
-        for title in list(contestants)[1:]:
-            print_row(f"  now / {title}", (f"{times['now'] / times[title]:.2f}" for times in columns))
+        for title in columns[0]:
+            print_row(f"  {title}", (f"{plays[title].median():,.0f}" for plays in columns))
+        for title in columns[0].columns[1:]:
+            print_row(f"  now / {title}", (f"{(plays['now'] / plays[title]).median():.2f}" for plays in columns))
 
 
 def main() -> None:
@@ -161,24 +181,23 @@ def main() -> None:
     parser.add_argument("--before", metavar="PYTHON", help="the Python of an environment with another version")
     parser.add_argument("--agents", nargs="+", choices=WORKLOADS, default=list(WORKLOADS), metavar="NAME")
     parser.add_argument("--replications", nargs="+", type=int, default=[2, 10, 100, 1000])
-    parser.add_argument("--repeats", type=int, default=3, help="plays of each contestant; the first may compile")
+    parser.add_argument("--repeats", type=int, default=5, help="plays of each contestant; the first may compile")
     parser.add_argument("--rounds", type=int, default=MIN_ROUNDS, help="of all replications of a play together")
     parser.add_argument("--serve", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.rounds < MIN_ROUNDS:
         parser.error(f"--rounds must be at least {MIN_ROUNDS}, or the engine plays in Python; got {options.rounds}")
-    if options.serve:
-        for line in sys.stdin:
-            print(json.dumps(time_engine(*json.loads(line))), flush=True)
-        return
+    if hasattr(os, "sched_setaffinity"):  # both versions share one core, and so its changes of speed
+        os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
 
-    engines: dict[str, Contestant] = {"now": time_engine}
-    with ExitStack() as stack:
-        if options.before:
-            command = [options.before, __file__, "--serve"]
-            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-            engines["before"] = partial(time_other_version, stack.enter_context(process))
-        compare(engines, options)
+    if options.serve:
+        serve()
+    elif options.before:
+        command = [options.before, __file__, "--serve"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as other:
+            compare(other, options)
+    else:
+        compare(None, options)
 
 
 if __name__ == "__main__":
