@@ -146,7 +146,7 @@ class Network(NamedTuple):
 
     def has_blocks(self, x: FloatArray) -> bool:
         """Return whether W has several blocks for features (d, ...)."""
-        return self.inner.shape[1] > len(x)
+        return bool(self.inner.shape[1] > len(x))
 
     def units(self, x: FloatArray) -> FloatArray:
         """Return the hidden units (h, n, B) of features (d, n, B)."""

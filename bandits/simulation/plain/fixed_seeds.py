@@ -29,7 +29,7 @@ class FixedSeeds:
 
     def find_equal_generators(self, adapters: Sequence[Adapter]) -> None:
         """Compare the generators of a batch's first two replications, each with the one in the same place."""
-        samples = [(adapter.binding, adapter.sample_objects()) for adapter in adapters]
+        samples: list[tuple[Binding, dict[int, object]]] = [(each.binding, each.sample_objects()) for each in adapters]
         singles: defaultdict[Binding, dict[int, object]] = defaultdict(dict)
         for binding, objects in samples:
             if len(objects) == 1:  # each copy for an arriving learner has its own adapter
