@@ -11,15 +11,17 @@ A cell that fails a check is *blocked*. Its stored results stay, and `list_resum
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast, get_args
 
 import pyarrow as pa
 
 from ..errors import RunFolderError
 from ..io.plugins.inputs import find_change
+from ..io.plugins.recorded_defaults import SECRET
 from ..io.store.parts import missing_ranges
 from ..io.store.run_folder import RunFolder
 from ..io.store.run_record import RecordLike, RunRecord
+from ..registry import Kind, find
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.progress import Progress
@@ -67,7 +69,7 @@ def split_resumable_cells(folder: RunFolder, facts: RecordLike, plan: Experiment
         RunFolderError: No cell can be played, or some cells have changed and cells.parquet is lost.
     """
     if not plan.cells and plan.left_out:
-        raise RunFolderError(f"{folder.place} cannot be resumed: {plan.left_out[0].reason}")
+        raise RunFolderError(f"{folder.place} cannot be resumed: {add_notebook_advice(plan.left_out[0].reason, facts)}")
 
     record = RunRecord.of(facts)
     planned_keys = {cell.key for cell in plan.cells}
@@ -122,11 +124,21 @@ def _explain_unplanned_cell(row: Mapping[str, Any], record: RunRecord, plan: Exp
     label = " on ".join(row[kind] for kind in ("agent", "trial", "environment") if kind in row)
     for pair in plan.left_out:
         if (pair.agent, pair.environment) == (row.get("agent", row.get("trial")), row.get("environment", "")):
-            return BlockedCell(label, pair.reason)
+            return BlockedCell(label, add_notebook_advice(pair.reason, record))
 
     version = describe_first_version(record)
     reason = f"it has changed since {version}, which started the run: resume with that version, or start a new run"
+    if SECRET in repr(row):
+        reason = "its class or a secret default has changed: restore the former value, or run the study again"
     return BlockedCell(label, reason)
+
+
+def add_notebook_advice(message: str, facts: RecordLike) -> str:
+    """Return a message, with the remedy for notebooks if a class that the run has played is not registered."""
+    classes = [entry for entry in RunRecord.of(facts).user_code if entry["kind"] in get_args(Kind)]
+    if all(find(cast(Kind, entry["kind"]), entry["name"]) for entry in classes):
+        return message
+    return f"{message.rstrip('.')}. If a notebook defines the class, run the study again there, into the same folder."
 
 
 def find_irreproducible_cells(

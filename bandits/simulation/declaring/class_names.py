@@ -6,7 +6,7 @@ import inspect
 import re
 import sys
 from itertools import count
-from typing import Literal
+from typing import Literal, cast
 
 from ...registry import entries, find
 from ..registration import adapt_class, register_agent, register_environment
@@ -14,6 +14,8 @@ from ..registration import adapt_class, register_agent, register_environment
 Kind = Literal["agent", "environment"]
 
 _WORD_BORDER = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")  # as in My|UCB|Agent
+
+_undecorated: dict[tuple[str, str], type] = {}  # the classes that `name_class` has registered, by kind and name
 
 
 def name_class(kind: Kind, cls: type) -> str:
@@ -31,7 +33,16 @@ def name_class(kind: Kind, cls: type) -> str:
         register_environment(name)(cls)
     else:
         register_environment(name)(adapt_class(kind, name, cls, form="environment"))
+    if name == _make_plain_name(kind, cls):  # a numbered name stays with its definition
+        _undecorated[kind, name] = cls
     return name
+
+
+def register_edit(kind: str, name: str) -> None:
+    """Give the name of a class without a decorator to its new definition, if there is one, as a decorator would."""
+    cls = _undecorated.get((kind, name))
+    if cls is not None and _is_redefined(cls):
+        name_class(cast(Kind, kind), cast(type, _find_current_definition(cls)))
 
 
 def _make_plain_name(kind: Kind, cls: type) -> str:

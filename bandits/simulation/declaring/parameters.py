@@ -20,6 +20,7 @@ import numpy as np
 from ...errors import BadParameter, did_you_mean
 from ...interfaces import SupportsResolve, supports
 from ...io.plugins.callables import Code, Reference
+from ...io.plugins.recorded_defaults import describe_large
 from ...registry import Entry
 from ..delays.schedule import Arrivals
 from ..value_copies import copy_value
@@ -229,12 +230,13 @@ def complete_parameters(
 
 
 def list_defaults(entry: Entry) -> dict[str, Any]:
-    """Return the constructor's defaults as JSON data, without those that cannot be stored."""
+    """Return the constructor's defaults as JSON data, if they can be stored. A large one is only described."""
     defaults = {}
     for name, parameter in read_parameters(entry.target).items():
         if parameter.default is not parameter.empty:
             with suppress(BadParameter, TypeError):
-                defaults[name] = json.loads(json.dumps(to_json_data(_store_default(entry, parameter).data)))
+                data = describe_large(parameter.default) or to_json_data(_store_default(entry, parameter).data)
+                defaults[name] = describe_large(data) or json.loads(json.dumps(data))
     return defaults
 
 

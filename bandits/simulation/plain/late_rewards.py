@@ -8,6 +8,7 @@ import re
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial, reduce
+from itertools import pairwise
 from typing import Any
 
 import numpy as np
@@ -27,6 +28,10 @@ from .offers import CONTEXT_ROLES
 LATE_REWARDS = Layer("late rewards", frozenset(RoundValue))  # marks a problem whose rewards can arrive in later rounds
 
 _IDENTIFYING_ROLES = frozenset({"arm", "arms", "chosen_features", "observations"})  # these say which play has paid
+_OWN_QUEUE = (
+    "A class with a queue of its own declares remembers = (); first in, first out is right only for a constant delay "
+    "or batches, without missing rewards"
+)
 
 
 def list_remembered(make: object) -> tuple[str, ...]:
@@ -51,6 +56,7 @@ class RoundMemory:
         self.names = names
         self._pending: dict[tuple[Hashable, int], dict[str, Any]] = {}  # by the object's key and the round
         self._latest: dict[Hashable, dict[str, Any]] = {}  # of the last play to pay: a slate has several updates
+        self._reported: set[str] = set()
 
     @staticmethod
     def of(make: object, problem: Problem) -> RoundMemory | None:
@@ -76,20 +82,34 @@ class RoundMemory:
         for key, t in plays:
             if (key, t) in self._pending:
                 self._latest[key] = self._pending.pop((key, t))
-            with _lend_attributes(objects[key], self._latest[key]):
+            with _lend_attributes(objects[key], self._latest[key]) as changed:
                 update.call_on_lanes(objects, switch, [key], rows)
+
+            for name in sorted(changed - self._reported):
+                self._reported.add(name)
+                warn_at_caller(
+                    f"{type(objects[key]).__name__}.{update.name} changes {name!r}, which remembers has set back to "
+                    f"the round of the play, so later changes are lost. Remove {name!r} from remembers, and list only "
+                    f"what describes one choice. {_OWN_QUEUE}"
+                )
 
 
 @contextmanager
-def _lend_attributes(instance: object, saved: dict[str, Any]) -> Iterator[None]:
-    """Give an object former values. Afterwards, the present values return, except where the block has written."""
+def _lend_attributes(instance: object, saved: dict[str, Any]) -> Iterator[set[str]]:
+    """Give an object former values. Afterwards, the present values return, except where the block has written.
+
+    The yielded set then has the names of the arrays and containers that the block has changed.
+    """
+    changed: set[str] = set()
     present = _read_attributes(instance, saved)
     for name, value in saved.items():
         setattr(*_locate_attribute(instance, name), _copy_data(value))
-    yield
+    yield changed
     for name, value in _read_attributes(instance, present).items():
         if _is_copy(value, saved[name]):
             setattr(*_locate_attribute(instance, name), present[name])
+        elif isinstance(value, np.ndarray | list | tuple | dict | set):
+            changed.add(name)
 
 
 def _locate_attribute(instance: object, name: str) -> tuple[object, str]:
@@ -144,22 +164,37 @@ def warn_of_lost_choice(
         )
     if listed or isinstance(getattr(instance, "remembers", None), tuple):
         return
+    if isinstance(declared := getattr(type(instance), "remembers", None), list) and not declared:
+        return
 
     choosing = _list_instructions(getattr(instance, select.name))
     learnt = list_reachable_names(getattr(instance, update.name), type(instance))
-    stored = {step.argval for step in choosing if step.opname == "STORE_ATTR"}
-    mentioned = {part for step in choosing if "LOAD" in step.opname for part in re.findall(r"\w+", step.argrepr)}
+    shared = learnt & list_reachable_names(getattr(instance, select.name), type(instance))
     contexts = {select.call.names[role] for role in CONTEXT_ROLES.intersection(select.call.names)}
+    if problem.context and problem.context.features is not None and _looks_up_arm(instance, update, choosing):
+        return
 
-    lacking = "arm" if _IDENTIFYING_ROLES.isdisjoint(update.call.names) and stored & learnt else None
-    if problem.context and contexts & mentioned and learnt and CONTEXT_ROLES.isdisjoint(update.call.names):
+    lacking = "arm" if _IDENTIFYING_ROLES.isdisjoint(update.call.names) and shared else None
+    if problem.context and contexts & _list_loaded(choosing) and learnt and CONTEXT_ROLES.isdisjoint(update.call.names):
         lacking = "chosen_features" if problem.context.per_arm else "context"
     if lacking:
         warn_at_caller(
             f"rewards are delayed or batched, so {name}.{update.name} may pair a reward with a later choice. Give "
-            f"{update.name} the argument {lacking}, or list the attributes that it needs in the class, such as "
-            'remembers = ("x",). A class with a queue of its own declares remembers = ()'
+            f"{update.name} the argument {lacking}, or list the attributes that {select.name} sets, such as "
+            f'remembers = ("x",). {_OWN_QUEUE}'
         )
+
+
+def _looks_up_arm(instance: object, update: Method, choosing: Sequence[dis.Instruction]) -> bool:
+    """Return whether ``update`` reads its arm: as an index, if ``update`` reads attributes that the choice has set."""
+    stored = {step.argval for step in choosing if step.opname == "STORE_ATTR"}
+    learning = _list_instructions(getattr(instance, update.name))
+    indices = [index for step, index in pairwise(learning) if step.opname == "LOAD_ATTR" and step.argval in stored]
+    return update.call.names.get("arm") in _list_loaded(indices or learning)
+
+
+def _list_loaded(steps: Sequence[dis.Instruction]) -> set[str]:
+    return {part for step in steps if "LOAD" in step.opname for part in re.findall(r"\w+", step.argrepr)}
 
 
 def _list_instructions(method: object) -> list[dis.Instruction]:

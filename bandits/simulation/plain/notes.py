@@ -8,6 +8,7 @@ from contextvars import ContextVar
 from functools import partial
 
 from ...errors import BindingWarning, warn_at_caller
+from ...io.plugins.recorded_defaults import format_default
 from .binding import Binding
 from .calls import Call, find_method, is_required, list_parameters
 from .offers import EXTRA
@@ -64,7 +65,7 @@ def describe_binding(binding: Binding) -> dict[str, str]:
         parts = [", ".join(_describe_argument(argument, role_by_name[argument]) for argument in dict.fromkeys(filled))]
         for parameter in parameters:
             if parameter.name not in role_by_name:
-                default = "" if is_required(parameter) else f"={parameter.default!r:.40}"
+                default = "" if is_required(parameter) else f"={format_default(parameter.name, parameter.default)}"
                 parts.append(f"{'parameter' if name == '__init__' else 'default'} {parameter.name}{default}")
         rows[name] = "; ".join(filter(None, parts)) or "nothing"
 

@@ -7,9 +7,11 @@ from types import ModuleType
 
 import pytest
 
-from bandits import agent, environment, simulate
+from bandits import Experiment, agent, environment, registry, run, simulate
 from bandits.agents import UCB1
-from bandits.errors import BadParameter
+from bandits.errors import BadParameter, UsageError
+from bandits.runs import resume
+from bandits.scheduler import Settings
 
 ARMS = environment("bernoulli", means=[0.0, 1.0])
 FIXED = """
@@ -132,3 +134,29 @@ def test_formula_follows_a_changed_global(notebook, definition):
 
     notebook("SIGN = -1.0")
     assert simulate_regrets(mine) == [9]
+
+
+def test_declared_study_plays_the_edit_of_a_class_without_a_decorator(notebook, tmp_path):
+    first = notebook(FIXED.format(arm=0)).FixedArm
+    study = Experiment(name="s", environments=[ARMS], agents=[agent(first)], horizon=10, replications=2)
+    assert run(study, tmp_path, settings=Settings(debug=True)).summary().regret[0] == 10
+    notebook(FIXED.format(arm=1))
+    assert run(study, tmp_path, settings=Settings(debug=True)).summary().regret[0] == 0
+    assert simulate_regrets([first]) == [10]
+
+
+def test_class_under_another_registered_name_is_no_edit(notebook):
+    declared = agent(notebook(FIXED.format(arm=0)).FixedArm)
+    notebook('@register_agent("other")' + FIXED.format(arm=1))
+    assert simulate_regrets([declared]) == [10]
+
+
+@pytest.mark.parametrize(("kind", "name"), [("agent", "fixed_arm"), ("environment", "steady")])
+def test_resume_without_the_notebook_advises_running_the_study_again(notebook, tmp_path, kind, name):
+    notebook("class Steady:\n    problem = Problem(n_arms=2)\n    def step(self, arm): return 1.0, 0.0")
+    names = notebook(FIXED.format(arm=0))
+    study = Experiment(name="s", environments=[names.Steady], agents=[names.FixedArm], horizon=10, replications=2)
+    run(study, tmp_path, settings=Settings(debug=True))
+    del registry._entries[kind][name]
+    with pytest.raises(UsageError, match="run the study again"):
+        resume(tmp_path, Settings(debug=True), replications=3)

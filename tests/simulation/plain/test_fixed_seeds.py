@@ -13,9 +13,9 @@ COINS = environment("bernoulli", means=[0.3, 0.6])
 TEAM = environment("multi_agent", of=COINS, n_learners=2)
 
 
-def list_warnings(env, player):
+def list_warnings(env, player, replications=3):
     with warnings.catch_warnings(action="ignore"):
-        log = simulate(env, player, horizon=12, replications=3)
+        log = simulate(env, player, horizon=12, replications=replications)
     return [line for line in log.cells[0].warnings if "same seed" in line]
 
 
@@ -180,3 +180,8 @@ def test_optimiser_with_a_fixed_seed_gets_a_warning():
 def test_compiled_class_with_a_fixed_seed_gets_a_warning():
     register_agent("compiled_fixed", compiled=True)(Fixed)
     assert list_warnings(COINS, "compiled_fixed") == list_warnings(COINS, "compiled_fixed") != []
+
+
+def test_fixed_seed_is_harmless_in_a_single_replication():
+    player = make_agent(lambda rng, seed: np.random.default_rng(1).random)
+    assert [len(list_warnings(COINS, player, replications)) for replications in (1, 2, 1)] == [0, 1, 0]

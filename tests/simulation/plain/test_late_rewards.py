@@ -85,8 +85,35 @@ class KeepsArm:
         self.total[self.arm] += reward
 
 
+class KeepsArmInBase(KeepsArm):
+    def select_arm(self):
+        return int(super().select_arm())
+
+
+class KeepsArmInMethod(KeepsArm):
+    find_arm = KeepsArm.select_arm
+
+    def select_arm(self):
+        return self.find_arm()
+
+
+class KeepsArmInList:
+    def __init__(self, n_arms):
+        self.total = np.zeros(n_arms)
+        self.arms = []
+
+    def select_arm(self):
+        self.arms.append(self.total.argmin())
+        return self.arms[-1]
+
+    def update(self, reward):
+        self.total[self.arms[-1]] += reward
+
+
 class Restless:
     """Needs no arm in ``update``, since a choice leaves no trace."""
+
+    remembers = ()
 
     def __init__(self, n_arms):
         self.arm = 0
@@ -117,8 +144,65 @@ def test_own_data_under_the_name_remembers_declare_nothing():
     assert "later choice" in stored and "not restored" not in stored
 
 
-def test_update_without_the_arm_gets_a_warning_if_rewards_are_late():
-    assert "Give update the argument arm" in play(environment("bernoulli", means=MEANS, delay=2), KeepsArm)[1]
+@pytest.mark.parametrize("player", [KeepsArm, KeepsArmInBase, KeepsArmInMethod, KeepsArmInList])
+def test_update_without_the_arm_gets_a_warning_whose_remedies_agree(player):
+    def update(self, arm, reward):
+        self.total[arm] += reward
+
+    env = environment("bernoulli", means=MEANS, delay=2)
+    wrong, stored = play(env, player)
+    assert "Give update the argument arm, or list the attributes that select_arm sets" in stored
+    right, _ = play(env, type("Told", (player,), {"update": update}))
+    listed = ["arms" if player is KeepsArmInList else "arm"]
+    assert play(env, type("Listing", (player,), {"remembers": listed})) == (right, "")
+    assert wrong != right
+
+
+@pytest.mark.parametrize(
+    ("base", "kept", "name"), [(Queueing, [], "queue"), (Keeping, ["x"], "weights")], ids=["queue", "sums"]
+)
+def test_remembered_attribute_that_update_changes_is_named_with_a_right_remedy(base, kept, name):
+    env = make_linear(delay=3)
+    stored = play(env, type("Listing", (base,), {"remembers": [*kept, name]}))[1]
+    assert stored.count("Remove") == 1 and f"Remove '{name}' from remembers" in stored
+    assert play(env, type("Mended", (base,), {"remembers": kept})) == play(env, Asking)
+
+
+def test_update_may_discard_a_remembered_array():
+    class Discarding(Remembering):
+        def select_arm(self, arm_features):
+            self.x = np.zeros(3)
+            return super().select_arm(arm_features)
+
+        def update(self, arm, reward):
+            self.learn(self.x, reward)
+            self.x = None
+
+    assert play(make_linear(delay=3), Discarding) == play(make_linear(delay=3), Asking)
+
+
+def test_fixed_features_need_no_warning_only_if_update_looks_up_its_arm():
+    class LookingUp(Keeping):
+        def select_arm(self, arm_features):
+            self.rows = arm_features
+            return super().select_arm(arm_features)
+
+        def update(self, arm, reward):
+            self.learn(self.rows[arm], reward)
+
+    class NotingArm(Keeping):
+        def select_arm(self, arm_features):
+            self.row = arm_features[0]
+            return 0
+
+        def update(self, arm, reward):
+            self.last = arm
+            self.learn(self.row, reward)
+
+    fixed = environment("linear", features=[[1, 0], [0, 1], [0.6, 0.8]], delay=3)
+    assert play(fixed, LookingUp) == play(fixed, Asking)
+    for env, player in (fixed, Keeping), (fixed, NotingArm), (make_linear(delay=3), LookingUp):
+        assert "later choice" in play(env, player)[1]
 
 
 @pytest.mark.parametrize(
@@ -183,7 +267,8 @@ class Auditor:
 
 @pytest.mark.parametrize("arrivals", LATE, ids=str)
 def test_attributes_of_any_type_are_lent_to_the_update_of_their_play(arrivals):
-    *_, last = step_through(environment("bernoulli", means=MEANS, **arrivals), Auditor, horizon=40)
+    with pytest.warns(UserWarning, match="changes 'next_arm'"):
+        *_, last = step_through(environment("bernoulli", means=MEANS, **arrivals), Auditor, horizon=40)
     assert last.agent.updates > 15
 
 

@@ -9,6 +9,7 @@ from typing import Any
 from ....registry import Entry, find, lookup
 from ...memo import memoised
 from .. import releases
+from ..class_names import register_edit
 from ..classes import read_parameters
 from ..values import to_plain_data
 from .fields import SpecFields
@@ -17,6 +18,7 @@ from .fields import SpecFields
 @memoised
 def select_entry(spec: SpecFields) -> Entry:
     """Return the registry entry, with the class of the requested version, and for a plain class, of its binding."""
+    register_edit(spec.kind, spec.name)
     requested = None
     if asks_for_version(spec):
         requested = to_plain_data(spec.given["version"])

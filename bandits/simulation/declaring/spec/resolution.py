@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from ....behaviour import Behaviour
+from ....io.plugins.recorded_defaults import SECRET, describe_large, hide_secrets
 from ....registry import Entry
 from ...memo import memoised
 from .. import releases
@@ -51,19 +52,37 @@ def list_declared(spec: SpecFields) -> dict[str, Any]:
     if spec.defaults is None:
         return current
 
-    stored_defaults = {name: value for name, value in spec.defaults.items() if name not in spec.given}
-    stored_parameters = {
-        name: value for name, value in current.items() if name in spec.given or name in stored_defaults
-    }
-    return stored_parameters | stored_defaults
+    stored_parameters = {name: value for name, value in current.items() if name in spec.given or name in spec.defaults}
+    return stored_parameters | _list_stored_defaults(spec)
+
+
+def _list_stored_defaults(spec: SpecFields) -> dict[str, Any]:
+    """Return the stored defaults that apply. For a default with a secret, the constructor's present default applies."""
+    defaults = spec.defaults or {}
+    return {name: value for name, value in defaults.items() if name not in spec.given and SECRET not in repr(value)}
+
+
+@memoised
+def list_recorded(spec: SpecFields) -> dict[str, Any]:
+    """Return `list_declared` without the secrets in defaults. Stored defaults stay, for their cells need them."""
+    recorded = list_declared(spec)
+    if spec.defaults is None and not select_entry(spec).built_in:
+        recorded |= hide_secrets({name: value for name, value in recorded.items() if name not in spec.given})
+    for name, inner in find_inner_specs(spec).items():
+        if name in recorded:
+            recorded[name] = format_nested(inner.name, list_recorded(inner))
+    return recorded | {name: value for name, value in (spec.defaults or {}).items() if name not in spec.given}
 
 
 @memoised
 def list_played(spec: SpecFields) -> dict[str, Any]:
-    """Return all values that the constructor gets, as JSON data: also the defaults that `list_declared` omits."""
+    """Return all values that the constructor gets, as JSON data, without secrets and data sets in the defaults."""
     played = list_declared(spec)
     for name, value in (list_defaults(select_entry(spec)) | resolve_parameters(spec).json_data).items():
         played.setdefault(name, value)
+    if not select_entry(spec).built_in:
+        defaults = {name: describe_large(value) or value for name, value in played.items() if name not in spec.given}
+        played |= hide_secrets(defaults)
     for name, inner in find_inner_specs(spec).items():
         played[name] = format_nested(inner.name, list_played(inner))
     return played
@@ -135,7 +154,7 @@ def _select_former_default(inner: SpecFields, outer: Entry) -> SpecFields:
 def _find_former_defaults(spec: SpecFields, entry: Entry) -> Mapping[str, Any]:
     """Return the defaults of a stored or pinned specification, which replace those of the constructor."""
     if spec.defaults is not None:
-        return {**getattr(entry.target, "former_defaults", {}), **spec.defaults}
+        return {**getattr(entry.target, "former_defaults", {}), **_list_stored_defaults(spec)}
     if spec.release is not None and entry.built_in:
         return Behaviour(spec.release).get_former_defaults(entry.kind, entry.name)
     return {}
