@@ -20,6 +20,7 @@ from ..scheduler.settings import Settings
 from ..scheduler.task_queue import TaskQueue
 from ..scheduler.tasks import Result, Task
 from ..scheduler.worker import IdleWorkers, Worker, WorkerEnded
+from ..simulation.playing.compiled_loop import MIN_HORIZON
 from ..simulation.wrappers.shuffled_arms import Shuffled
 
 NextTask = Callable[..., Task | None]
@@ -155,3 +156,8 @@ def shuffled(self: Shuffled, agent: Any, problem: Any, order: IntArray, first: i
     Shuffled.__init__(self, agent, problem, Streams(0, order.shape[1], first))
     self._order = order
     self._back = order.argsort(axis=0)
+
+
+def is_worth_compiling(horizon: int, replications: int, size: int) -> bool:
+    """Return whether a cell is long enough for the compiled loop."""
+    return horizon >= MIN_HORIZON

@@ -121,6 +121,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "scheduler.tasks": _in("scheduler.tasks", execute="Task.execute"),
     "scheduler.time_limit": _in("scheduler.worker", ended_after="_ended_after"),
     "simulation.cell": _in("simulation.playing.pairing", told="problem_for"),
+    "simulation.playing.compiled_loop": _in(".playing", "is_worth_compiling"),
     "simulation.wrappers.shuffled_arms": _in("simulation.wrappers.shuffled_arms", told_apart="why_not_shuffled"),
     "io.store.checksums": _in("io.store.checksums", seal="with_checksum", unseal="verified"),
     "text.comparisons": _in("text.comparisons", answer_line="claim_line"),

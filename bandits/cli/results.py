@@ -97,7 +97,7 @@ def show(
         else:
             print_pivot(pivot, name_quantities(log.cells, column) if isinstance(log, Log) else column, at)
             for line in describe_running_time(metric_log, select_timed_cells(metric_log, column))[:1]:
-                say(line)  # `pivot` has warned of the times of older releases
+                say(line)  # `pivot` has warned of the caveats
         _print_run_notes(log, print_note, at)
         return
 

@@ -27,6 +27,11 @@ class PlayClock:
         self._processor_s = 0.0
         self._wall_s = 0.0
         self._pauses = 1
+        self.compiled_rounds = 0
+
+    def add_compiled_rounds(self, rounds: int) -> None:
+        """Count rounds that the compiled loop has played."""
+        self.compiled_rounds += rounds
 
     @property
     def seconds(self) -> float:
@@ -79,8 +84,9 @@ def record_play_time() -> Iterator[dict[str, float]]:
         _timing.reset(token)
 
 
-def note_play_time(seconds: float, replications: int) -> None:
-    """Report the time of a batch whose rows go into the log."""
+def note_play_time(seconds: float, replications: int, *, in_python: bool = False) -> None:
+    """Report the time of a batch whose rows go into the log, and whether the Python loop has played most rounds."""
     if (timing := _timing.get()) is not None:
         timing["play_seconds"] = timing.get("play_seconds", 0.0) + seconds
         timing["play_replications"] = timing.get("play_replications", 0) + replications
+        timing["python_replications"] = timing.get("python_replications", 0) + in_python * replications

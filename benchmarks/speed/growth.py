@@ -41,7 +41,7 @@ class Workload(NamedTuple):
 WORKLOADS = (
     Workload("lp_tracking", make_cycle, 20, 5_000, 32),  # in the Python loop
     Workload("atsidakou", make_cycle, 20, 5_000, 32),
-    Workload("lp_tracking", make_cycle, 20, 10_000, 16),  # from here on, long enough for the compiled loop
+    Workload("lp_tracking", make_cycle, 20, 10_000, 16),
     Workload("atsidakou", make_cycle, 20, 10_000, 16),
     Workload("sharing_ucb", make_team, 20, 10_000, 4),
     Workload("sharing_ucb", make_team, 64, 10_000, 2),  # tables of records are full at both sizes

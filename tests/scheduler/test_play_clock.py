@@ -81,7 +81,7 @@ def test_first_trial_does_not_pay_for_a_shared_model_or_a_repetition(tmp_path):
     assert log.summary()["seconds"].tolist() == [2, 3]
 
     assert log.table("cost", column="seconds").to_markdown().splitlines()[2] == "| timed_fit | 2 | 3 |"
-    assert "including training and evaluation" in log.table(column="loss,seconds").caption
+    assert "no training of cached models" in log.table(column="loss,seconds").caption
     (bars,) = log.plot(against="cost", column="seconds").axes[0].containers
     assert bars.lines[0].get_ydata().tolist() == [2, 3]
 

@@ -69,9 +69,26 @@ def test_sizes_delays_and_other_parameters_make_another_kind():
     assert len({one.kind for one in plan_jobs(environments, ["ucb1", "ucb1(tie=random)"])}) == 6
 
 
-def test_whether_to_compile_depends_on_all_cells_that_would_share_the_loop():
-    assert not plan_jobs(make_bernoulli_specs(1), "ucb1")[0]._is_long
-    assert all(one._is_long for one in plan_jobs(make_bernoulli_specs(20), "ucb1"))
+@pytest.mark.parametrize(("horizon", "in_python"), [(99, 3), (100, 0)])
+@pytest.mark.parametrize("n_cells", [1, 20])
+def test_loop_depends_on_the_horizon_alone(horizon, in_python, n_cells):
+    log = simulate(make_bernoulli_specs(n_cells), "ucb1", horizon=horizon, replications=3)
+    assert {cell.python_replications for cell in log.cells} == {in_python}
+
+
+def test_seconds_name_the_agents_of_the_python_loop_only_beside_others():
+    coins = make_bernoulli_specs(1)[0]
+    log = simulate([coins, coins.late(missing=0.5)], ["ucb1", Turns], horizon=100, replications=2)
+    assert "Python loop played turns, ucb1 (in some cells);" in log.table(column="seconds").caption
+    assert "loop" not in log.table().caption
+    assert "loop" not in simulate(coins, ["ucb1", Turns], horizon=20, replications=2).table(column="seconds").caption
+
+
+def test_debugger_gets_the_python_loop_for_a_users_class():
+    study = Experiment(
+        name="s", environments=make_bernoulli_specs(1), agents=["ucb1", Turns], horizon=500, replications=2
+    )
+    assert [job.compiled for job in study.jobs(study.cells(), Settings(debug=True))] == [None, False]
 
 
 def test_bound_is_computed_for_each_instance():

@@ -16,7 +16,7 @@ from .cells import CellInfo
 from .families import arrange_sweep, describe_omitted_environments, make_value_index
 from .partial_means import describe_partial_means
 from .records import BandKind, Records
-from .running_time import list_task_times, select_timed_cells
+from .running_time import list_timing_caveats, select_timed_cells
 from .summaries import estimate_column, explain_uncounted_column
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ def curves(
     else:
         values, rows = arrange_sweep(log.cells, against)
         notes += describe_omitted_environments(log.cells, rows, against)
-        notes += list_task_times(log, select_timed_cells(log, column, band))
+        notes += list_timing_caveats(log, select_timed_cells(log, column, band))
         index = make_value_index(values, against.rpartition(".")[2])
         for key, row in rows.items():
             points[key] = {x: _read_point(log, cell, column, band, at) for x, cell in row.items()}

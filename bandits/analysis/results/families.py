@@ -25,7 +25,7 @@ from .horizons import label_without_horizon
 from .identification import warn_of_default_ranking
 from .partial_means import describe_partial_means
 from .records import Records
-from .running_time import list_task_times, select_timed_cells
+from .running_time import list_timing_caveats, select_timed_cells
 from .summaries import explain_uncounted_column
 
 if TYPE_CHECKING:
@@ -148,7 +148,7 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
 
     means = [[compute_mean(row.get(value)) for value in values] for row in rows.values()]
     notes = [*describe_omitted_environments(log.cells, rows, against), *describe_partial_means(log, column, at)]
-    for line in (*notes, *list_task_times(log, select_timed_cells(log, column))):
+    for line in (*notes, *list_timing_caveats(log, select_timed_cells(log, column))):
         warn_at_caller(line)
     index = pd.MultiIndex.from_tuples(rows, names=[name_kind(log.cells, kind) for kind in ("environment", "agent")])
     return pd.DataFrame(means, index=index, columns=make_value_index(values, against))

@@ -270,6 +270,7 @@ def _average_cells(label: str, instances: dict[int, CellInfo], differing: Collec
         fewest_samples=_average_if_known([cell.fewest_samples for cell in cells]),
         uniform_regret=_find_common_value(cell.uniform_regret for cell in cells),
         seconds=float(np.mean([cell.seconds for cell in cells])),
+        python_replications=max(cells, key=lambda cell: cell.python_replications or 0).python_replications,
         n_learners=n_learners,
         n_arms=_find_common_value(cell.n_arms for cell in cells),
         n_features=_find_common_value(cell.n_features for cell in cells),

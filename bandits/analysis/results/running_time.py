@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ...errors import BadParameter
 from ...text.wording import join_first_names
@@ -22,19 +22,25 @@ def describe_running_time(log: Records, cells: Sequence[CellInfo]) -> list[str]:
     """Return the sentences that say what the seconds of these cells include; none without cells."""
     if not cells:
         return []
-    included = "training and evaluation" if cells[0].is_trial else "the environment"
-    line = f"Seconds are the processor time of one replication (wall time on a GPU), including {included}."
-    return [line, *list_task_times(log, cells)]
+    included = "training and evaluation, but no training of cached models" if cells[0].is_trial else "the environment"
+    line = (
+        f"Seconds are the processor time of one replication (wall time on a GPU), including {included}. All threads "
+        "count, but no other processes that stay alive."
+    )
+    return [line, *list_timing_caveats(log, cells)]
 
 
-def list_task_times(log: Records, cells: Sequence[CellInfo]) -> list[str]:
-    """Return a line that names the agents for which a run has only the time of whole tasks, if there are any."""
+def list_timing_caveats(log: Records, cells: Sequence[CellInfo]) -> Iterator[str]:
+    """Yield a line for the agents that have only the time of whole tasks, and one for those in the slower loop."""
     timings = (entry for folder in log.folders for entry in folder.read_record().timing.items())
     keys = {key for key, timing in timings if "play_seconds" not in timing}
-    agents = list(dict.fromkeys(cell.agent for cell in cells if keys.intersection(cell.list_logged_keys())))
-    if not agents:
-        return []
-    return [
-        f"The seconds of {join_first_names(agents, 'and')} are wall time with checks, loading and waiting, as stored "
-        "up to release 0.14.0: play again with --rerun before you publish them."
-    ]
+    if agents := list(dict.fromkeys(cell.agent for cell in cells if keys.intersection(cell.list_logged_keys()))):
+        yield (
+            f"The seconds of {join_first_names(agents, 'and')} are wall time with checks, loading and waiting, as "
+            "stored up to release 0.14.0: play again with --rerun before you publish them."
+        )
+
+    compiled = {cell.agent for cell in cells if cell.python_replications == 0}
+    slower = [cell.agent + " (in some cells)" * (cell.agent in compiled) for cell in cells if cell.python_replications]
+    if compiled and slower:
+        yield f"The slower Python loop played {', '.join(dict.fromkeys(slower))}; the compiled loop played the rest."

@@ -24,7 +24,7 @@ from .cells import CellInfo, by_environment
 from .goals import choose_criterion
 from .identification import choose_ranking, compute_answered_share
 from .records import SECONDS, Records, fit_slopes
-from .running_time import list_task_times
+from .running_time import list_timing_caveats
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -359,7 +359,7 @@ def pareto(
             row["replications"] = cell.block * len(values)
         rows.append(row)
 
-    for line in list_task_times(log, log.cells) if SECONDS in (x, y) else ():
+    for line in list_timing_caveats(log, log.cells) if SECONDS in (x, y) else ():
         warn_at_caller(line)
     criteria = [choose_criterion(log.cells, cost) for cost in (x, y)]
     for criterion in criteria:
