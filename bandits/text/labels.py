@@ -177,7 +177,8 @@ def _nest_settings(settings: Sequence[str]) -> list[str]:
 
 def drop_settings(label: str, paths: Collection[str]) -> str:
     """Return a label without some parameters, such as ``draw`` or ``of.draw``."""
-    title, bracket, arguments = label.partition("(")
+    start = label.rfind(")(") + 1  # a title may have brackets of its own
+    title, bracket, arguments = label[start:].partition("(")
     if not (paths and bracket and arguments.endswith(")")):
         return label
     remaining = []
@@ -185,7 +186,16 @@ def drop_settings(label: str, paths: Collection[str]) -> str:
         nested = [path.removeprefix(f"{name}.") for path in paths if path.startswith(f"{name}.")]
         if name not in paths:
             remaining.append(name + equals + drop_settings(value, nested))
-    return as_call(title, remaining)
+    return as_call(drop_settings(label[:start], paths) + title, remaining)
+
+
+def add_setting(label: str, name: str, value: str) -> str:
+    """Return a label that states a parameter, such as ``ucb1(c=2)`` for ``ucb1``."""
+    if re.search(rf"\b{re.escape(name.rpartition('.')[2])} ?=", label):
+        return label
+    if re.search(r"\w=.*\)$", label):
+        return f"{label[:-1]}, {name}={value})"
+    return f"{label}({name}={value})"
 
 
 def add_prefix(subject: str, text: str) -> str:

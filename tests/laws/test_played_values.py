@@ -2,6 +2,8 @@
 
 Each class writes what its constructor has received into its result, as the number `encode(size, switch, rate)`. The
 expected tables are thus a pandas groupby over the raw log, and use no label and no stored parameter.
+
+A design is a full grid or a part of one. Each shown number must be a played cell, and each played cell must be shown.
 """
 
 from __future__ import annotations
@@ -15,9 +17,11 @@ from dataclasses import dataclass
 from itertools import product
 from pathlib import Path
 
+import numpy as np
 import pandas as pd
 import pytest
 
+import bandits
 from bandits import Experiment, NeuralExperiment, agent, environment, load, load_plugin, run, simulate, trial
 from bandits.cli import main
 from bandits.scheduler import Settings
@@ -146,6 +150,25 @@ class Trained(MethodTrial):
 }
 NEURAL = ("trial", "tuner")
 ENVIRONMENTS = ("environment", "layer")
+DESIGNS = ("grid", "one at a time", "triangle", "default beside a grid", "subset")
+NAMES = ("size", "switch", "rate")
+
+
+def draw_design(design, defaults, rng):
+    """Return an incomplete grid in which both the size and the rate vary."""
+    squares = [defaults | {"size": size, "rate": rate} for size, rate in product(SIZES, RATES)]
+    if design == "triangle":
+        return [point for point in squares if point["size"] <= point["rate"]]
+    if design == "default beside a grid":
+        return [defaults, *(p for p in squares if p["size"] != defaults["size"] and p["rate"] != defaults["rate"])]
+
+    cube = [point | {"switch": switch} for point in squares for switch in (False, True)]
+    if design == "one at a time":
+        return [point for point in cube if sum(point[name] != defaults[name] for name in NAMES) <= 1]
+    while True:
+        points = rng.sample(cube, rng.randint(3, 7))
+        if all(len({point[name] for point in points}) > 1 for name in ("size", "rate")):
+            return points
 
 
 @dataclass
@@ -153,6 +176,7 @@ class Draw:
     """A class in one form with its defaults, a grid through the defaults, and the way in which the grid is played."""
 
     form: str
+    design: str
     way: str
     defaults: dict
     best_rates: tuple
@@ -163,11 +187,12 @@ class Draw:
     def of(cls, seed):
         rng = random.Random(seed)
         form = list(FORMS)[seed % len(FORMS)]
+        design = DESIGNS[(seed + seed // len(FORMS)) % len(DESIGNS)]
         ways = ["run", "update", "two folders"]
         if form not in NEURAL:
             ways += ["memory"] * 3
-        if form not in (*ENVIRONMENTS, "formula"):
-            ways.append("tuned")
+        if form not in (*ENVIRONMENTS, "formula") and design == "grid":
+            ways += ["tuned"] * 3
         way = rng.choice(ways)
 
         defaults = {"size": rng.choice(SIZES), "switch": rng.random() < 0.5, "rate": rng.choice(RATES)}
@@ -175,10 +200,13 @@ class Draw:
         axis = rng.choice(("size", "size", "switch"))
         switches = [False, True] if axis == "switch" or rng.random() < 0.4 else [rng.random() < 0.5]
         grid = [{"size": size, "switch": switch} for size, switch in product(sizes, switches)]
+        if design != "grid":
+            grid = draw_design(design, defaults, rng)
+            axis = rng.choice(("size", "rate"))
         rng.shuffle(grid)
         if rng.random() < 0.5:  # the defaults are not even given
             grid = [{name: value for name, value in point.items() if value != defaults[name]} for point in grid]
-        return cls(form, way, defaults, tuple(rng.choice(RATES[:2]) for _ in SIZES), grid, axis)
+        return cls(form, design, way, defaults, tuple(rng.choice(RATES[:2]) for _ in SIZES), grid, axis)
 
     @property
     def source(self):
@@ -230,12 +258,17 @@ def read_records(draw, log):
     else:
         results = log.to_pandas(at=HORIZON).groupby("cell", observed=True)["regret"].mean()
     code = results.round().astype(int) - 1
-    return pd.DataFrame({"result": results, "size": code % 4 + 1.0, "switch": code // 4 % 2 == 1})
+    parameters = {"size": code % 4 + 1.0, "switch": code // 4 % 2 == 1, "rate": code // 8 % 3 + 1}
+    return pd.DataFrame({"result": results, **parameters})
 
 
-def list_curves(table):
-    """Return the rows of a table, or curves, as sorted pairs of position and result."""
-    return sorted(sorted((str(x).lower().removesuffix(".0"), round(y, 6)) for x, y in row) for row in table)
+def list_curves(table, design):
+    """Return the rows of a table, or curves, as sorted pairs of position and result.
+
+    In a random subset, a parameter may follow the axis by chance and so join two curves. There, only the points count.
+    """
+    rows = [[(str(x).lower().removesuffix(".0"), round(y, 6)) for x, y in row if pd.notna(y)] for row in table]
+    return sorted(point for row in rows for point in row) if design == "subset" else sorted(map(sorted, rows))
 
 
 def read_table(log, against):
@@ -252,6 +285,16 @@ def read_figure(log, against):
     return curves
 
 
+def read_heat_map(log):
+    """Return the size, rate and result of each filled square."""
+    squares = []
+    for panel in bandits.draw(log, "heatmap", against=["size", "rate"]).axes[:-1]:
+        for mesh in panel.collections:
+            xs, ys = ([float(tick.get_text()) for tick in axis.get_ticklabels()] for axis in (panel.xaxis, panel.yaxis))
+            squares += [[xs[x], ys[y], round(mean, 6)] for (y, x), mean in np.ma.ndenumerate(mesh.get_array())]
+    return sorted(squares)
+
+
 def read_export(paths, against):
     printed = io.StringIO()
     arguments = ["export", *map(str, paths), "--table", "paper", "--against", against, "--format", "markdown"]
@@ -260,7 +303,8 @@ def read_export(paths, against):
     head, _, *rows = (line.strip("|").split("|") for line in printed.getvalue().splitlines() if line.startswith("|"))
     positions = [(k, text.split()[-1]) for k, text in enumerate(head) if "=" in text]
     filled = [row for row in rows if row[-1].strip()]
-    return [[(value, float(row[k].strip(" *").split()[0].strip("*"))) for k, value in positions] for row in filled]
+    texts = [[(value, row[k].strip(" *").split()[0].strip("*")) for k, value in positions] for row in filled]
+    return [[(value, float(text)) for value, text in row if text != "-"] for row in texts]
 
 
 def read_cells(draw, paths, records):
@@ -272,12 +316,12 @@ def read_cells(draw, paths, records):
         stored = texts.map(lambda text: eval(text, {"mine": dict}))
     else:
         stored = cells["environment_parameters" if draw.form == "environment" else "agent_parameters"].map(json.loads)
-    return group_curves(pd.DataFrame(stored.tolist(), cells.index).assign(result=records["result"]), draw.axis)
+    return group_curves(pd.DataFrame(stored.tolist(), cells.index).assign(result=records["result"]), draw)
 
 
-def group_curves(records, axis):
-    other = "switch" if axis == "size" else "size"
-    return [group.groupby(axis)["result"].mean().items() for _, group in records.groupby(other)]
+def group_curves(records, draw):
+    others = [name for name in (NAMES[:2] if draw.design == "grid" else NAMES) if name != draw.axis]
+    return [group.groupby(draw.axis)["result"].mean().items() for _, group in records.groupby(others)]
 
 
 def list_wrong_outputs(seed: int, folder: Path) -> list[str]:
@@ -298,17 +342,22 @@ def list_wrong_outputs(seed: int, folder: Path) -> list[str]:
             outputs["export"] = lambda: read_export(paths, draw.axis)
             outputs["cells.parquet"] = lambda: read_cells(draw, paths, records)
 
-        expected = list_curves(group_curves(records, draw.axis))
+        expected = dict.fromkeys(outputs, list_curves(group_curves(records, draw), draw.design))
+        if draw.design != "grid":
+            outputs["heat map"] = lambda: read_heat_map(log)
+            expected["heat map"] = sorted(records[["size", "rate", "result"]].round(6).to_numpy().tolist())
+
         wrong = []
         for name, read in outputs.items():
             try:
-                if (curves := list_curves(read())) != expected:
-                    wrong.append(f"{name} has {curves} for {expected}")
+                shown = read() if name == "heat map" else list_curves(read(), draw.design)
+                if shown != expected[name]:
+                    wrong.append(f"{name} has {shown} for {expected[name]}")
             except Exception as error:  # a refusal is a wrong output, too
                 wrong.append(f"{name} raises {error!r}")
     return wrong
 
 
-@pytest.mark.parametrize("seed", [*range(10), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(10, 120))])
+@pytest.mark.parametrize("seed", [*range(10), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(10, 200))])
 def test_outputs_show_the_played_values(seed, tmp_path):
     assert list_wrong_outputs(seed, tmp_path) == [], Draw.of(seed)

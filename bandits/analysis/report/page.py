@@ -108,6 +108,7 @@ def build_page(
         *warnings([*ranking_notes, *list_assumption_notes(opened.cells), *note_linear_regret(opened, opened.column())]),
         *describe_runs(opened.folders),
         render_primer(opened),
+        *notes(note_rare_failures(pairs)),
         *results,
         *notes(remarks),
         *_render_sequential_test(opened),
@@ -247,10 +248,9 @@ def _render_comparisons(pairs: Sequence[Comparison], order: Sequence[str]) -> Ht
     """Return the paired comparisons of an environment: a sentence for a single pair, and otherwise a matrix."""
     if not pairs:
         return Html()
-    caution = join_html(notes(note_rare_failures(pairs)))
     if pairs[0].family == 1:
-        return html("<h3>Paired comparison</h3><p>{line}</p>{caution}", line=pairs[0].line, caution=caution)
-    return html("<h3>Paired comparisons</h3>{matrix}{caution}", matrix=comparison_matrix(pairs, order), caution=caution)
+        return html("<h3>Paired comparison</h3><p>{line}</p>", line=pairs[0].line)
+    return html("<h3>Paired comparisons</h3>{matrix}", matrix=comparison_matrix(pairs, order))
 
 
 def _extend_summary(log: Log, summary: pd.DataFrame, column: str) -> pd.DataFrame:

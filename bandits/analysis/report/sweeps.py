@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from ..results.cells import CellInfo
 from ..results.coordinates import Coordinate, is_number, list_coordinates, make_value_key
 from ..results.families import families, list_swept_coordinates
+from ..results.family_rule import spans_values
 from ..results.grouping import group_by
 from ..results.instances import is_index_name
 from ..results.log import Log
@@ -54,8 +55,8 @@ def _is_drawable(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
     if coordinate.kind == "agent" or coordinate.is_horizon:
         return True
     swept = [point for point in families(cells, coordinate.name).points if point.is_swept]
-    panels = group_by(swept, lambda point: point.panel).values()
-    return any(_are_related([point.facts for point in points], coordinate) for points in panels)
+    panels = [[point.facts for point in points] for points in group_by(swept, lambda point: point.panel).values()]
+    return any(spans_values(panel, coordinate) and _are_related(panel, coordinate) for panel in panels)
 
 
 def _are_related(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import json
 import math
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from ...simulation.declaring.sweeps import DIGESTS
 from .cells import CellInfo, varied
 
 if TYPE_CHECKING:
@@ -71,7 +73,7 @@ class Coordinate:
 
 
 N_BANDITS = Coordinate("environment", "n_bandits", is_size=True)
-"""The axis M, where no parameter states it. Unlike `SIZES`, it is no column of `Log.parameters`."""
+"""The axis M. Unlike `SIZES`, it is no column of `Log.parameters`."""
 
 
 def find_size(name: str, owner: str = "") -> Coordinate | None:
@@ -89,6 +91,19 @@ def list_coordinates(cells: Sequence[CellInfo]) -> list[Coordinate]:
     if any(cell.is_trial for cell in cells):
         return parameters
     return [*parameters, *(Coordinate("environment", size, is_size=True) for size in SIZES)]
+
+
+def find_implied_digests(cells: Iterable[CellInfo]) -> set[str]:
+    """Return the paths of the environments' digests that follow from the names of the data files and encoders."""
+    digests: dict[tuple[str, ...], set[str]] = {}
+    for cell in cells:
+        settings = cell.settings_of("environment")
+        for path, value in settings.items():
+            layer, dot, name = path.rpartition(".")
+            if name in DIGESTS and f"{layer}{dot}data" in settings and re.match("[0-9a-f]{16}", str(value)):
+                names = (str(settings.get(layer + dot + source)) for source in ("data", "encoder"))
+                digests.setdefault((path, *names), set()).add(value)
+    return {key[0] for key in digests} - {key[0] for key, values in digests.items() if len(values) > 1}
 
 
 def is_number(value: object) -> bool:

@@ -13,9 +13,11 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, did_you_mean, warn_at_caller
+from ...registry import find
 from ...shell import shell_quote
 from ...simulation.declaring.classes import SUBCLASS_REMEDY
-from ...text.labels import format_values
+from ...simulation.declaring.values import format_for_label
+from ...text.labels import add_setting, format_values
 from ...text.wording import join_first_names
 from .cells import CellInfo, name_kind
 from .coordinates import N_BANDITS, Coordinate, find_size, is_number, list_coordinates, make_value_key, sort_values
@@ -34,6 +36,8 @@ if TYPE_CHECKING:
 Rows = dict[tuple[str, str], dict[Any, CellInfo]]
 """Rows of a table, by panel and curve: the cell in each column."""
 
+UNRECORDED = "default"  # the position of an agent whose run does not record its default
+
 
 @dataclass(frozen=True)
 class Point:
@@ -41,9 +45,9 @@ class Point:
 
     Attributes:
         panel, curve: Labels of the panel and the curve that show the cell.
-        value: The value of the swept parameter. An agent that was not swept has None, and holds for all values.
+        value: The value of the swept parameter. A baseline of an unswept class has None, and holds for all values.
         facts: The cell's metadata.
-        is_swept: Whether the cell was swept, which tells the value None from no value.
+        is_swept: Whether the class or method of the cell was swept, which tells the value None from no value.
     """
 
     panel: str
@@ -121,8 +125,9 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
 def pivot(log: Records, against: str, at: int | None = None, *, column: str | None = None) -> pd.DataFrame:
     """Return the means of a sweep: one row per agent and environment, one column per value of a coordinate.
 
-    An agent that was not swept has the same mean in every column. An environment without the parameter is left out,
-    with a warning. None is a value like any other. Messages and bits that were not counted are NaN.
+    A result of a swept class stands only under the value that it has played, which may be None. A baseline of another
+    class has the same mean in every column. An environment without the parameter is left out, with a warning.
+    Combinations that were not played, and messages and bits that were not counted, are NaN.
 
     Args:
         log: The log of the run.
@@ -239,7 +244,7 @@ def format_value(value: Any) -> str:
 def _is_swept(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
     if len(sort_values(map(coordinate.read, cells))) < 2:
         return False
-    return any(point.is_swept for point in _build_points(cells, coordinate))
+    return bool(_list_sweeps(cells, coordinate))
 
 
 def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
@@ -261,7 +266,7 @@ def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
     parameters = [axis for axis in swept if not axis.is_size]
     if target == "M" and not any(name.endswith(".M") for name in by_target) and name_kind(cells, "agent") == "agent":
         named = (axis for axis in parameters if axis.path.rpartition(".")[2] == N_BANDITS.path)
-        return next(named, N_BANDITS)
+        return _prefer_size(cells, next(named, N_BANDITS))
     matches = [axis for axis in parameters if axis.path == target]
     if not matches:
         matches = [
@@ -277,6 +282,9 @@ def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
         names = [axis.path for axis in swept]
     elif size := find_size(target.removeprefix("environment.")):
         return size
+    scattered = [axis for axis in list_coordinates(cells) if axis.path.rpartition(".")[2] == target]
+    if len(scattered) == 1:  # no two cells differ in this parameter alone
+        return _prefer_size(cells, scattered[0])
     remedy = ""
     if any(axis.kind == "environment" and _is_matrix(axis.read(cell)) for axis in parameters for cell in cells):
         remedy = f" If a matrix is built from {target}, {SUBCLASS_REMEDY}."
@@ -293,21 +301,62 @@ def _is_matrix(value: object) -> bool:
 def _prefer_size(cells: Sequence[CellInfo], parameter: Coordinate) -> Coordinate:
     """Replace a parameter that states a size, such as ``n_arms``, by that size, which a list of means has too."""
     size = find_size(parameter.path.replace("of.", ""), parameter.owner)
+    if parameter.name == "environment.n_bandits":
+        size = replace(N_BANDITS, owner=parameter.owner)
     if size is None or any(cell.is_trial for cell in cells):
         return parameter
     is_same = all(parameter.read(cell) in (None, size.read(cell)) for cell in cells)
     return size if is_same and _is_swept(cells, size) else parameter
 
 
-def _build_points(cells: Sequence[CellInfo], coordinate: Coordinate) -> list[Point]:
-    """Assign each cell a panel, a curve and a value of the coordinate."""
+def _list_sweeps(cells: Sequence[CellInfo], coordinate: Coordinate) -> list[tuple[str, list[CellInfo]]]:
+    """Return the families that have several values of a coordinate, each after its label."""
     kind = coordinate.kind
-    sweeps = [
+    return [
         (label, family)
         for group in group_by(filter(coordinate.applies_to, cells), lambda cell: cell.name_of(kind)).values()
         for label, family in label_families(group, coordinate, kind)
         if spans_values(family, coordinate)
     ]
+
+
+def _place_variants(cells: Sequence[CellInfo], coordinate: Coordinate, swept_keys: set[str]) -> dict[str, Any]:
+    """Return the position of each cell of a swept class or method, by key. ``swept_keys`` are those on curves."""
+
+    def name_class(cell: CellInfo) -> str:
+        settings = cell.settings_of(coordinate.kind)
+        method = settings.get("method") if cell.is_trial and coordinate.path != "method" else None
+        return str([cell.name_of(coordinate.kind), method, settings.get(coordinate.path.rpartition(".")[0])])
+
+    positions = {cell.key: coordinate.read(cell) for cell in cells if cell.key in swept_keys}
+    has_none = None in positions.values()
+    for group in group_by(cells, name_class).values():
+        members = list(filter(coordinate.applies_to, group))
+        if coordinate.kind == "environment" and not has_none and _is_built_in(group[0]):
+            members = [cell for cell in members if coordinate.read(cell) is not None]  # given means have no gap
+        if spans_values(members, coordinate):
+            positions |= {cell.key: coordinate.read(cell) for cell in members}
+            if coordinate.kind == "agent":
+                positions |= {cell.key: UNRECORDED for cell in group if coordinate.name in cell.unknown}
+    return positions
+
+
+def _is_built_in(cell: CellInfo) -> bool:
+    entries = (find("environment", name) for name in cell.list_nested_names("environment"))
+    return all(entry and entry.built_in for entry in entries)
+
+
+def state_own_value(label: str, cell: CellInfo, path: str) -> str:
+    """Return the label of a baseline that fills an axis, with its own value if it has a parameter of that name."""
+    for own_path, value in cell.find_agent_values(path.rpartition(".")[2]).items():
+        label = add_setting(label, own_path, format_value(format_for_label(value)))
+    return label
+
+
+def _build_points(cells: Sequence[CellInfo], coordinate: Coordinate) -> list[Point]:
+    """Assign each cell a panel, a curve and a value of the coordinate."""
+    kind = coordinate.kind
+    sweeps = _list_sweeps(cells, coordinate)
     swept_keys = {cell.key for _, family in sweeps for cell in family}
     counts = Counter({getattr(cell, kind) for cell in cells if cell.key not in swept_keys})
     labels: dict[str, str] = {}
@@ -315,13 +364,15 @@ def _build_points(cells: Sequence[CellInfo], coordinate: Coordinate) -> list[Poi
         counts[label] += 1
         labels |= {cell.key: label if counts[label] == 1 else f"{label} #{counts[label]}" for cell in family}
 
+    positions = _place_variants(cells, coordinate, swept_keys)
     points = []
     for cell in cells:
-        is_swept = cell.key in labels
-        value = coordinate.read(cell) if coordinate.applies_to(cell) and (is_swept or kind == "environment") else None
+        is_swept = cell.key in positions
         if kind == "agent":
-            points.append(Point(cell.environment, labels.get(cell.key, cell.agent), value, cell, is_swept=is_swept))
+            curve = labels.get(cell.key, cell.agent) if is_swept else state_own_value(cell.agent, cell, coordinate.path)
+            points.append(Point(cell.environment, curve, positions.get(cell.key), cell, is_swept=is_swept))
         else:
+            value = coordinate.read(cell) if coordinate.applies_to(cell) else None
             curve = label_without_horizon(cell) if coordinate.is_horizon else cell.agent
             points.append(Point(labels.get(cell.key, cell.environment), curve, value, cell, is_swept=is_swept))
     return points

@@ -13,10 +13,13 @@ from typing import Any
 
 from ...text.labels import as_call, format_values
 from .cells import CellInfo
-from .coordinates import Coordinate, make_value_key, sort_values
+from .coordinates import Coordinate, find_implied_digests, make_value_key, sort_values
 from .grouping import group_by
 
+_Split = dict[tuple[str, ...], list[CellInfo]]  # families, by the settings that tell them apart
+
 _RUN_SETTINGS = ("seed", "run_seed", "T", "run_T")  # cells of different seeds or horizons are not joined into a curve
+_GRID_SIZES = ("n_learners", "n_bandits", "n_arms", "n_features")
 # Ever coarser ways to read a title: "Ours (fast)" in "Ours (fast)(c=2)", "easy" in "easy (2 arms)" and in "easy 2".
 _AFTER_TITLE = (r"\((seed |[^()]*=).*\)", r"\(.*", r"\(.*|\d[\d.,]*")
 
@@ -25,15 +28,19 @@ def label_families(cells: Sequence[CellInfo], coordinate: Coordinate, kind: str)
     """Return the families of an "agent" or "environment" of one registered name, each after its label."""
     settings = _tabulate_settings(cells, coordinate, kind)
     titles = _find_titles(cells, coordinate, kind)
-    if not settings and len(set(titles.values())) < 2:  # such as a sweep in which one value has a name of its own
+    variants = [cell for cell in cells if cell.key not in titles and kind == coordinate.kind == "agent"]
+    if not settings and len(set(titles.values())) < 2:  # such as a sweep in which one number has a name of its own
         titles = {}
+    titles |= {cell.key: cell.agent for cell in variants if titles or coordinate.read(cell) is None}
     by_title = group_by(cells, lambda cell: titles.get(cell.key, ""))
+    tuned = {path for cell in cells for path in cell.tuned if kind == "agent"}
 
     members = {}
     for title, group in by_title.items():
-        split = _split_tuned_last(group, settings, coordinate, kind, joins_steps=False)
+        split = _split_followers_last(group, settings, tuned, coordinate, kind, joins_steps=False)
         if coordinate.is_size and not all(spans_values(family, coordinate) for family in split.values()):
-            split = _split_tuned_last(group, settings, coordinate, kind, joins_steps=True)
+            split = _split_followers_last(group, settings, tuned, coordinate, kind, joins_steps=True)
+            split = _prefer_grid(split, settings, coordinate) if kind == "environment" else split
         for differences, family in split.items():
             heading = title if title and len(by_title) > 1 else find_shared_title(family, kind)
             members[title, differences] = heading, family
@@ -81,10 +88,12 @@ def _find_titles(cells: Sequence[CellInfo], coordinate: Coordinate, kind: str) -
 def _tabulate_settings(cells: Sequence[CellInfo], coordinate: Coordinate, kind: str) -> dict[str, dict[str, Any]]:
     """Return the other settings in which cells differ: by name, then by the key of each cell that has the setting."""
     table: dict[str, dict[str, Any]] = {}
+    digests = find_implied_digests(cells) if kind == "environment" else set()
     for cell in cells:
         settings = _list_settings(cell, coordinate) if kind == coordinate.kind else cell.settings_of(kind)
         for name, value in settings.items():
-            table.setdefault(name, {})[cell.key] = value
+            if name not in digests:
+                table.setdefault(name, {})[cell.key] = value
     return {name: values for name, values in table.items() if len(sort_values(values.get(c.key) for c in cells)) > 1}
 
 
@@ -103,24 +112,45 @@ def _list_settings(cell: CellInfo, coordinate: Coordinate) -> dict[str, Any]:
     return settings
 
 
-def _split_tuned_last(
+def _prefer_grid(split: _Split, settings: Mapping[str, Mapping[str, Any]], coordinate: Coordinate) -> _Split:
+    """Regroup a grid of sizes, such as N x M, that has fallen apart because counts or lists follow from both sizes."""
+    cells = [cell for family in split.values() for cell in family]
+    spans = [spans_values(family, coordinate) for family in split.values()]
+    others = [name for name in _GRID_SIZES if name != coordinate.path and len({getattr(c, name) for c in cells}) > 1]
+    if all(spans) or not others:
+        return split
+
+    squares = {cell.key: [getattr(cell, name) for name in (coordinate.path, *others)] for cell in cells}
+    rest = {path: values for path, values in settings.items() if path.replace("of.", "") not in others}
+    followers = {
+        path
+        for path, values in rest.items()
+        if all(value is None or type(value) in (int, list, dict) for value in values.values())
+        and _follows_sweep(squares, {key: values.get(key) for key in squares}, may_repeat=True)
+    }
+    sizes = {name: {cell.key: getattr(cell, name) for cell in cells} for name in others}
+    grid = _split_followers_last(cells, {**sizes, **rest}, followers, coordinate, "environment", joins_steps=True)
+    return grid if not any(spans) or all(spans_values(family, coordinate) for family in grid.values()) else split
+
+
+def _split_followers_last(
     cells: Sequence[CellInfo],
     settings: Mapping[str, Mapping[str, Any]],
+    followers: set[str],
     coordinate: Coordinate,
     kind: str,
     *,
     joins_steps: bool,
-) -> dict[tuple[str, ...], list[CellInfo]]:
-    """Group cells by their settings. A tuned parameter follows the coordinate within each group of the others."""
-    tuned = {path for cell in cells for path in cell.tuned if kind == "agent"}
+) -> _Split:
+    """Group cells by their settings. The ``followers`` follow the coordinate within each group of the others."""
     groups = [list(cells)]
-    if tuned & settings.keys():
-        untuned = {path: values for path, values in settings.items() if path not in tuned}
-        groups = list(_split_by_settings(cells, untuned, coordinate, kind, joins_steps=joins_steps).values())
+    if followers & settings.keys():
+        others = {path: values for path, values in settings.items() if path not in followers}
+        groups = list(_split_by_settings(cells, others, followers, coordinate, kind, joins_steps=joins_steps).values())
 
-    split: dict[tuple[str, ...], list[CellInfo]] = {}
+    split: _Split = {}
     for group in groups:
-        by_differences = _split_by_settings(group, settings, coordinate, kind, joins_steps=joins_steps)
+        by_differences = _split_by_settings(group, settings, followers, coordinate, kind, joins_steps=joins_steps)
         for differences, family in by_differences.items():
             split.setdefault(differences, []).extend(family)
     return split
@@ -129,16 +159,17 @@ def _split_tuned_last(
 def _split_by_settings(
     cells: Sequence[CellInfo],
     settings: Mapping[str, Mapping[str, Any]],
+    followers: set[str],
     coordinate: Coordinate,
     kind: str,
     *,
     joins_steps: bool,
-) -> dict[tuple[str, ...], list[CellInfo]]:
+) -> _Split:
     """Group cells by their settings as text. A setting that follows the coordinate lists its values, in axis order.
 
-    Such a setting may repeat a value if it was tuned or declared in a joint sweep, or is an agent's on an axis of
-    environments. With ``joins_steps``, so may a count or a list, as in M = 1, 2, 2, 4 for N = 4, 8, 16, 32, and any
-    setting along T.
+    Such a setting may repeat a value if it is among the ``followers``, was declared in a joint sweep, or is an agent's
+    on an axis of environments. With ``joins_steps``, so may a count or a list, as in M = 1, 2, 2, 4 for N = 4, 8, 16,
+    32, and any setting along T. None goes unsaid, unless a label states it.
     """
     positions = {cell.key: coordinate.read(cell) for cell in cells}
     tied = [names for cell in cells for names in cell.tied if coordinate.path.rpartition(".")[2] in names]
@@ -148,9 +179,10 @@ def _split_by_settings(
         values = {key: all_values.get(key) for key in positions}
         texts = dict(zip(all_values, format_values(all_values.values()), strict=True))
         has_lists = any(isinstance(value, list | dict) for value in values.values())
+        has_none = None in values.values()
         is_step = joins_steps and (has_lists or name.startswith("n_") or coordinate.is_horizon)
-        is_tuned = kind == "agent" and any(path in cell.tuned for cell in cells)
-        may_repeat = is_step or is_tuned or kind != coordinate.kind or any(name in names for names in tied)
+        is_follower = path in followers and (kind == "environment" or any(path in cell.tuned for cell in cells))
+        may_repeat = is_step or is_follower or kind != coordinate.kind or any(name in names for names in tied)
 
         if path not in _RUN_SETTINGS and _follows_sweep(positions, values, may_repeat):
             if coordinate.is_size and has_lists and kind == "environment":  # such as the K means: they go unsaid
@@ -158,8 +190,11 @@ def _split_by_settings(
             by_position = {make_value_key(positions[key]): value for key, value in values.items()}
             in_order = [by_position[make_value_key(position)] for position in sort_values(positions.values())]
             texts = dict.fromkeys(texts, format_values([in_order])[0])
+        elif not any(f"{name}=None" in getattr(cell, kind) for cell in cells):
+            texts = {key: text for key, text in texts.items() if all_values[key] is not None}
         for key in differences.keys() & texts.keys():
-            differences[key].append(f"{path}={texts[key]}")
+            text = texts[key].replace("null", "None") if has_none else texts[key]
+            differences[key].append(f"{path}={text}")
     return group_by(cells, lambda cell: tuple(differences[cell.key]))
 
 

@@ -18,7 +18,8 @@ import numpy as np
 from ...errors import BadParameter, did_you_mean
 from ...protocol import Bound
 from ...text.labels import as_call, drop_settings
-from .cells import CellInfo, by_environment, combine_bound_statuses
+from .cells import CellInfo, by_environment, combine_bound_statuses, varied
+from .coordinates import find_implied_digests
 from .families import format_value
 from .grouping import group_by
 
@@ -75,8 +76,10 @@ def _list_environments(cells: Sequence[CellInfo]) -> list[CellInfo]:
     return [group[0] for group in by_environment(cells).values() if not group[0].instances]
 
 
-def _group_families(environments: Iterable[CellInfo], parameters: Collection[str]) -> list[list[CellInfo]]:
+def _group_families(environments: Sequence[CellInfo], parameters: Collection[str]) -> list[list[CellInfo]]:
     """Group the environments that differ only in these parameters. A family has at least two environments."""
+    if any(path.rpartition(".")[2] == "data" for path in parameters):
+        parameters = {*parameters, *find_implied_digests(environments)}
 
     def make_key(cell: CellInfo) -> tuple[str, str]:
         others = {name: value for name, value in cell.settings_of("environment").items() if name not in parameters}
@@ -249,6 +252,7 @@ def _average_cells(label: str, instances: dict[int, CellInfo], differing: Collec
     first = cells[0]
     more_bounds = zip(*(cell.more_bounds for cell in cells), strict=False)
     n_learners = _find_common_value(cell.n_learners for cell in cells)
+    chosen = varied(cells) if first.tuned_as else {}  # the mean has not played the value of any one instance
 
     return replace(
         first,
@@ -256,6 +260,8 @@ def _average_cells(label: str, instances: dict[int, CellInfo], differing: Collec
         environment=label,
         environment_parameters={k: v for k, v in first.settings_of("environment").items() if k not in differing},
         declared_as={kind: name for kind, name in first.declared_as.items() if kind == "agent"},
+        agent_parameters={k: v for k, v in first.agent_parameters.items() if f"agent.{k}" not in chosen},
+        tuned_as=tuple(label for cell in cells for label in cell.tuned_as),
         instances=instances,
         replications=len(cells),
         block=1,

@@ -7,8 +7,9 @@ from dataclasses import replace
 from typing import Any
 
 from ...errors import BadParameter, did_you_mean
-from ...text.labels import abbreviate_matrices, round_labels, shorten_paths
+from ...text.labels import abbreviate_matrices, drop_settings, round_labels, shorten_paths
 from .cells import CellInfo, name_kind
+from .coordinates import find_implied_digests
 
 
 def relabel_cells(cells: Sequence[CellInfo], labels: Mapping[str, str]) -> list[CellInfo]:
@@ -21,13 +22,19 @@ def relabel_cells(cells: Sequence[CellInfo], labels: Mapping[str, str]) -> list[
         kinds = " or ".join(name_kind(cells, kind) for kind in ("agent", "environment"))
         raise BadParameter(f"no {kinds} of this run is called '{unknown[0]}'.{remedy}")
 
+    # The label of one chosen setting renames only the cells of that setting.
+    cells = [replace(cell, agent=cell.tuned_as[0]) if labels.keys() & cell.tuned_as else cell for cell in cells]
     for kind in ("agent", "environment"):
         cells = _apply_labels(cells, kind, _resolve_labels(cells, kind, labels))
     return list(cells)
 
 
 def round_cell_labels(cells: Sequence[CellInfo], keep_paths: bool) -> list[CellInfo]:
-    """Return the cells with their labels shortened by `round_labels` and, unless paths are kept, `shorten_paths`."""
+    """Return the cells with rounded labels that have no needless digests, and short paths unless these are kept."""
+    digests = find_implied_digests(cells)
+    short = {cell.environment: drop_settings(cell.environment, digests) for cell in cells}
+    if len(set(short.values())) == len(short):
+        cells = _apply_labels(cells, "environment", short)
     for kind in ("agent", "environment"):
         cells = _apply_labels(cells, kind, round_labels({getattr(cell, kind) for cell in cells}))
         if not keep_paths:

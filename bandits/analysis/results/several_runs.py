@@ -18,10 +18,12 @@ import numpy as np
 
 from ...errors import RunFolderError
 from ...io.store.run_record import RecordLike, RunRecord, list_plugin_files
+from ...text.labels import round_labels
 from ...version import _find_equivalent_release
 from .cells import CellInfo, Source
 from .grouping import group_by
 from .horizons import format_horizon
+from .tuned_agents import label_tuned_agents
 from .versions import infer_versions
 
 
@@ -45,8 +47,13 @@ def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, RecordLike] | None 
         return setups.get(cell.run, cell.run)
 
     labelled = _label_environments(join_cells(infer_versions(list(cells), records), setup))
-    same_name_cells = group_by(labelled, lambda cell: (cell.environment, cell.agent))
-    return [_label_agent(cell, same_name_cells[cell.environment, cell.agent]) for cell in labelled]
+    tuned_labels = label_tuned_agents(labelled)
+    labelled = _label_agents(labelled)
+    rounded = round_labels({cell.agent for cell in labelled})
+    for k, cell in enumerate(labelled):
+        if cell.key in tuned_labels:
+            labelled[k] = replace(cell, agent=tuned_labels[cell.key], tuned_as=(cell.agent, rounded[cell.agent]))
+    return _label_agents(labelled)
 
 
 def join_cells(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda cell: "") -> list[CellInfo]:
@@ -176,6 +183,11 @@ def _label_environments(cells: Sequence[CellInfo]) -> list[CellInfo]:
         if label_counts[cell.environment] > 1:
             labels[key] += f" ({_get_run_name(cell)})"
     return [replace(cell, environment=labels[cell.environment_identity]) for cell in cells]
+
+
+def _label_agents(cells: Sequence[CellInfo]) -> list[CellInfo]:
+    same_name_cells = group_by(cells, lambda cell: (cell.environment, cell.agent))
+    return [_label_agent(cell, same_name_cells[cell.environment, cell.agent]) for cell in cells]
 
 
 def _label_agent(cell: CellInfo, same_name_cells: Sequence[CellInfo]) -> CellInfo:

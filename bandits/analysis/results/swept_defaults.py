@@ -2,13 +2,15 @@
 
 A key omits some parameters at their defaults, so that the keys of earlier releases stay: ``later_parameters``, the
 parameters of a plain class without a star, the delay model, and the options of a neural method. A *swept default* is
-such a parameter that another cell of the same class states. The analysis adds these defaults and no others, because
-runs up to release 0.14.0 do not record them, and a constant default would set their cells apart from newer cells.
+such a parameter that another cell of the same class states, or that another agent or trial sweeps. The analysis adds
+these defaults and no others, because runs up to release 0.14.0 do not record them, and a constant default would set
+their cells apart from newer cells.
 """
 
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -69,6 +71,11 @@ def add_swept_defaults(
         declarations = [_read_declaration(cell, kind, by_key[cell.key]) for cell in distinct.values()]
         defaults = dict(zip(distinct, _find_swept_defaults(kind, declarations, records), strict=True))
         completed = [_add_to_cell(cell, kind, defaults[key]) for cell, key in zip(completed, identities, strict=True)]
+
+    if any(cell.environment_parameters.get("n_bandits") for cell in cells):
+        for k, cell in enumerate(completed):  # a team that leaves M open has played the M of its assignment
+            if cell.n_bandits and cell.environment_parameters.get("n_bandits", _ABSENT) is None:
+                completed[k] = _add_to_cell(cell, "environment", {"n_bandits": cell.n_bandits})
     return completed
 
 
@@ -91,6 +98,12 @@ def add_swept_trial_defaults(
         known = {name: value for name, value in by_name.items() if value is not _UNKNOWN}
         completed.append(replace(trial, defaults=known, unknown=tuple(by_name.keys() - known.keys())))
     return completed
+
+
+def find_unrecorded_option(trial: TrialFacts, name: str) -> dict[str, Any]:
+    """Return the default of an option by its name, if the trial plays a built-in method with that option."""
+    value = _find_default_option(_Declaration(_flatten_trial(trial.trial_name, trial.parameters), None, ""), name)
+    return {} if value is _UNKNOWN else {name: value}
 
 
 def _read_declaration(cell: CellInfo, kind: str, row: Mapping[str, Any]) -> _Declaration:
@@ -119,6 +132,10 @@ def _find_swept_defaults(
         paths |= {(path, declaration.name_owner(path)): None for path in declaration.stated if path != "version"}
     omitted = [declaration.list_omitted(stated_paths[declaration.stated[""]]) for declaration in declarations]
     swept_paths = dict.fromkeys(path for paths in omitted for path in paths)
+    if kind != "environment":  # the row of a baseline states its value of the parameter that another class sweeps
+        values = {(one.stated[""], path, repr(value)) for one in declarations for path, value in one.stated.items()}
+        counts = Counter((name, path) for name, path, _ in sorted(values) if path != "version")
+        swept_paths |= {path: None for (_, path), n_values in counts.items() if n_values > 1}
 
     @cache
     def find_given(run: str, owner: str, name: str) -> Any:
@@ -169,7 +186,7 @@ def _find_default_option(declaration: _Declaration, name: str) -> Any:
 
     parameters = {path: value for path, value in declaration.stated.items() if path and "." not in path}
     options = {path.partition(".")[2]: value for path, value in declaration.stated.items() if "." in path}
-    with suppress(BanditsError, ImportError, TypeError, ValueError):  # the method or its library is not here
+    with suppress(BanditsError, ImportError, KeyError, TypeError, ValueError):  # the method or its library is not here
         trial = entry.target(**parameters | {_OPTIONS: options or None})
         if (method := trial.require_method(parameters["method"])).function.__module__.startswith("bandits."):
             return trial._list_default_options(method, [name]).get(name, _UNKNOWN)

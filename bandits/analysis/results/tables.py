@@ -23,6 +23,7 @@ from .linear_regret import note_linear_regret
 from .records import Records
 from .running_time import describe_running_time, select_timed_cells
 from .summaries import SENT, summary_rows
+from .tuned_agents import describe_tuned_agents
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -191,7 +192,7 @@ def quantity_notes(log: Records) -> list[str]:
 
 
 def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
-    """Return the notes that environments give on their results, each once.
+    """Return the notes that environments give on their results, each once, and the values tuned on each.
 
     A note that applies to only some environments begins with the labels of these environments.
     """
@@ -202,7 +203,7 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
             continue
         owners = "" if len(environments) == len(notes) else ", ".join(environments)
         lines.append(add_prefix(owners, note))
-    return lines + explain_missing_intervals(cells)
+    return lines + describe_tuned_agents(cells) + explain_missing_intervals(cells)
 
 
 def list_assumption_notes(cells: Sequence[CellInfo]) -> list[str]:

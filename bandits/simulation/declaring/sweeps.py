@@ -10,11 +10,13 @@ from typing import Any
 from ...errors import BadParameter, did_you_mean
 from ...labels.arrays import has_labels
 from .parameters import outline_value
+from .spec.entry import is_user_defined
 from .spec.nesting import INNER
 from .specification import Spec
 from .values import to_json_data
 
 MAX_CELLS = 20_000  # each cell has a file, and a row in every table
+DIGESTS = ("digest", "embedding")  # the parameters that an environment computes from its file ``data``
 
 Rows = Sequence[Mapping[str, Any]]  # each row of a sweep has a value for each target, ``name.parameter``
 
@@ -157,6 +159,8 @@ def drop_swept_duplicates(specs: Sequence[Spec], targets: Sequence[str]) -> list
 
 def _hash_without(spec: Spec, paths: Collection[str]) -> Hashable:
     """Return a hashable key that is equal for specifications that differ only in the parameters at these paths."""
+    if spec.kind == "environment" and "data" in paths and not is_user_defined(spec):
+        paths = [*paths, *DIGESTS]
     rest = {}
     for name, value in spec.given.items():
         inner_paths = [path.partition(".")[2] for path in paths if path.startswith(f"{name}.")]

@@ -14,7 +14,7 @@ from ....numerics.arrays import FloatArray
 from ....text.labels import format_values
 from ...results.cells import name_quantities
 from ...results.coordinates import N_BANDITS, SIZES, make_value_key, sort_values
-from ...results.families import Families, Point, families, format_sweep_values
+from ...results.families import UNRECORDED, Families, Point, families, format_sweep_values
 from ...results.identification import warn_of_default_ranking
 from ...results.running_time import describe_running_time, select_timed_cells
 from ...results.tables import environment_notes
@@ -62,8 +62,8 @@ def draw_against(
     Bounds are drawn only if ``column`` is regret.
 
     For a parameter of environments, each combination of the other environment parameters has a panel. For a parameter
-    of agents, each environment has a panel, and each combination of the other agent parameters has a curve. An agent
-    that was not swept is a horizontal line. "auto" chooses logarithmic axes for positive values that span 1.5 decades.
+    of agents, each environment has a panel, and each combination of the other agent parameters has a curve. A baseline
+    of another class is a horizontal line. "auto" chooses logarithmic axes for positive values that span 1.5 decades.
 
     The parameter is ``environment.gap`` or ``agent.c``, or ``gaussian.gap`` or ``ucb1.c`` for a single name, or a size
     such as ``horizon``. `draw` explains the other choices. ``opened`` is the log of the run.
@@ -141,7 +141,9 @@ def draw_against(
         panel_plots[name].draw(curves, band)
 
     default_log_axes = ""
-    if sweep.numeric and _needs_log_scale(np.array(sweep.values, dtype=np.float64)):
+    name = f"{sweep.kind}.{sweep.parameter}"  # a default of 0, such as no delay, does not prevent a logarithmic axis
+    positions = [point.value for point in sweep.points if point.has_position and point.facts.defaults.get(name) != 0]
+    if sweep.numeric and _needs_log_scale(np.array(positions, dtype=np.float64)):
         default_log_axes += "x"
     if any(_needs_log_scale(panel.collect_heights()) for panel in panel_plots.values()):
         default_log_axes += "y"
@@ -176,14 +178,17 @@ def name_sweep_axis(sweep: Families, is_neural: bool) -> str:
 
 
 def _set_none_apart(sweep: Families) -> Families:
-    """Draw an agent whose parameter is None as a horizontal line, if the axis of the other values is then numeric."""
-    others = replace(sweep, values=[value for value in sweep.values if value is not None])
+    """Draw an agent whose parameter is None or unrecorded as a horizontal line, if the other values are numbers."""
+    others = replace(sweep, values=[value for value in sweep.values if value not in (None, UNRECORDED)])
     if sweep.kind != "agent" or len(others.values) < 2 or not others.numeric:
         return sweep
+    on_axis = {point.curve for point in sweep.points if point.value in others.values}
     points = []
     for point in sweep.points:
-        if point.is_swept and point.value is None:
-            point = replace(point, curve=f"{point.curve}, {sweep.parameter} = None", is_swept=False)
+        if point.is_swept and point.value in (None, UNRECORDED):
+            has_title = point.curve not in on_axis and point.curve.partition("(")[0] != point.facts.agent_name
+            suffix = "" if has_title and not point.facts.is_trial else f", {sweep.parameter} = {point.value}"
+            point = replace(point, curve=point.curve + suffix, value=None, is_swept=False)
         points.append(point)
     return replace(others, points=points)
 
@@ -325,11 +330,14 @@ class _Panel:
         if self.sweep.kind == "environment" and len(own_values) == 1:
             values = own_values
         ticks = np.array(values, dtype=np.float64)
-        if log_x and (ticks <= 0).any():
-            raise BadParameter(f"log x needs positive values, but {self.sweep.parameter} has one that is 0 or less")
-        if log_x:
+        if log_x and (ticks < 0).any():
+            raise BadParameter(f"log x needs values of at least 0, but {self.sweep.parameter} has {ticks.min():g}")
+        if log_x and ticks.all():
             panel.set_xscale("log")
-        positions = np.log(ticks) if log_x else ticks
+        elif log_x and ticks.any():  # linear from 0 to the least positive value
+            panel.set_xscale("symlog", linthresh=ticks[ticks > 0].min(), linscale=0.5)
+            panel.autoscale(axis="x")
+        positions = panel.xaxis.get_transform().transform(ticks)
         if np.diff(positions).min(initial=np.inf) >= 0.09 * (positions[-1] - positions[0]):
             panel.set_xticks(ticks, [f"{float(text):,.12g}" for text in format_values(values)])
             panel.set_xticks([], minor=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import product
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +14,8 @@ from ....numerics.arrays import FloatArray
 from ....text.labels import as_call, split_names
 from ....text.numbers import number
 from ...results.cells import CellInfo, name_quantities
-from ...results.families import Rows, arrange_sweep, families, format_sweep_values, format_value
+from ...results.coordinates import find_implied_digests
+from ...results.families import Families, Rows, arrange_sweep, families, format_sweep_values, state_own_value
 from ...results.family_rule import find_shared_title
 from ...results.grouping import group_by
 from ...results.identification import warn_of_default_ranking
@@ -34,6 +35,8 @@ if TYPE_CHECKING:
 
 _COLOUR_MAP = "viridis"  # its lightness increases, so it can be read in grey
 _MAX_TICKS = 10
+_MAX_TICKS_IF_LOW = 7  # on the y axis of a panel that was lowered to fit the page
+_PAGE_HEIGHT = 7.0  # inches for four rows of panels in print; the class article then has room for a caption
 _DIGIT_WIDTH = 0.6  # of the font size
 _PANEL_SHARE = 0.6  # of a column's width, beside the labels and the colour bar
 
@@ -49,8 +52,8 @@ def draw_heatmap(
 ) -> Figure:
     """Draw the mean of a column at one round over two parameters, given as ``against=[x, y]`` or ``"x,y"``.
 
-    Each agent, and each combination of the other parameters, has a panel. An agent that lacks a parameter is the same
-    along that axis. A combination that was not played stays white. See `draw` for the options.
+    Each agent, and each combination of the other parameters, has a panel. A baseline of an unswept class is the same
+    along an axis. A combination that was not played stays white. See `draw` for the options.
 
     Raises:
         BadParameter: ``against`` does not name two different swept parameters, or there are too many panels.
@@ -74,7 +77,10 @@ def draw_heatmap(
     cells = [cell for cell in selection.cells if cell.key in x_positions and cell.key in y_positions]
     if not cells:
         raise NotLogged(f"no environment has both {' and '.join(names)}: choose two parameters of one environment")
-    panels = _label_panels(_join_rows(cells, [*x_rows.values(), *y_rows.values()]))
+    squares = {cell.key: list(product(y_positions[cell.key], x_positions[cell.key])) for cell in cells}
+    curves = [row.values() for row in (*x_rows.values(), *y_rows.values())]
+    alike = group_by(cells, lambda cell: _make_panel_key(cell, sweeps)).values()
+    panels = _label_panels(_join_groups(cells, [*alike, *curves], squares), sweeps)
     if len(panels) > MAX_PANELS:
         raise BadParameter(
             f"the heat map would have {len(panels)} panels, more than {MAX_PANELS}: choose with --agents or "
@@ -87,7 +93,7 @@ def draw_heatmap(
     means = {title: np.full((len(ys), len(xs)), np.nan) for title in panels}
     for title, group in panels.items():
         for cell in (cell for cell in group if len(values[cell.key])):
-            for position in product(y_positions[cell.key], x_positions[cell.key]):
+            for position in squares[cell.key]:
                 means[title][position] = values[cell.key].mean()
 
     timed = select_timed_cells(selection, column)
@@ -117,16 +123,30 @@ def _find_positions(values: Sequence[Any], rows: Rows) -> dict[str, list[int]]:
     return positions
 
 
-def _join_rows(cells: Sequence[CellInfo], rows: Sequence[dict[Any, CellInfo]]) -> list[list[CellInfo]]:
-    """Return the cells of each panel: the connected components, where the curves along both axes are the edges."""
+def _make_panel_key(cell: CellInfo, sweeps: Sequence[Families]) -> str:
+    """Return a key that is equal for cells which differ only along the axes, even if no curve connects them."""
+    key: list[Any] = [cell.seed, cell.horizon]
+    for kind in ("agent", "environment"):
+        on_axes = {sweep.parameter.replace("of.", "") for sweep in sweeps if sweep.kind == kind}
+        settings = [item for item in cell.settings_of(kind).items() if item[0].replace("of.", "") not in on_axes]
+        key += [cell.name_of(kind), find_shared_title([cell], kind), sorted(settings)]
+    return str(key)
+
+
+def _join_groups(
+    cells: Sequence[CellInfo], groups: Iterable[Iterable[CellInfo]], squares: Mapping[str, list[tuple[int, int]]]
+) -> list[list[CellInfo]]:
+    """Return the cells of each panel. The cells of a group share a panel, unless two cells would share a square."""
     panel_of = {cell.key: number for number, cell in enumerate(cells)}
-    for row in rows:
-        joined = {panel_of[cell.key] for cell in row.values() if cell.key in panel_of}
-        panel_of = {key: min(joined) if number in joined else number for key, number in panel_of.items()}
+    for group in groups:
+        joined = {panel_of[cell.key] for cell in group if cell.key in panel_of}
+        filled = [square for key, number in panel_of.items() if number in joined for square in squares[key]]
+        if len(set(filled)) == len(filled):
+            panel_of = {key: min(joined) if number in joined else number for key, number in panel_of.items()}
     return list(group_by(cells, lambda cell: panel_of[cell.key]).values())
 
 
-def _label_panels(groups: Sequence[list[CellInfo]]) -> dict[str, list[CellInfo]]:
+def _label_panels(groups: Sequence[list[CellInfo]], sweeps: Sequence[Families]) -> dict[str, list[CellInfo]]:
     """Return the cells of each panel by its title: the agent, and the environment if the panels differ in that."""
     cells = [cell for group in groups for cell in group]
     environments = [_label_group(group, cells, "environment") for group in groups]
@@ -134,6 +154,9 @@ def _label_panels(groups: Sequence[list[CellInfo]]) -> dict[str, list[CellInfo]]
     counts = Counter[str]()
     for group, environment in zip(groups, environments, strict=True):
         title = _label_group(group, cells, "agent")
+        for sweep in sweeps:
+            if any(point.facts is group[0] and not point.has_position for point in sweep.points):
+                title = state_own_value(title, group[0], sweep.parameter)
         if len(set(environments)) > 1:
             title += f" on {environment}"
         counts[title] += 1
@@ -148,10 +171,13 @@ def _label_group(group: Sequence[CellInfo], cells: Sequence[CellInfo], kind: str
         return label
     own = [cell.settings_of(kind) for cell in group]
     namesakes = [cell.settings_of(kind) for cell in cells if cell.name_of(kind) == group[0].name_of(kind)]
+    digests = find_implied_digests(cells)
     settings = [
-        f"{path}={format_value(value)}"
+        f"{path}={format_sweep_values([value])[0]}"
         for path, value in own[0].items()
-        if all(other.get(path) == value for other in own) and any(other.get(path) != value for other in namesakes)
+        if path not in digests
+        and all(other.get(path) == value for other in own)
+        and any(other.get(path) != value for other in namesakes)
     ]
     return as_call(find_shared_title(group, kind), settings)
 
@@ -165,11 +191,16 @@ def _draw_panels(
     scale = Normalize()
     scale.autoscale(np.ma.masked_invalid(list(means.values())))
     grid = Grid.of(list(means), [])
+    max_ticks = (_MAX_TICKS, _MAX_TICKS)
+    height = _PAGE_HEIGHT * max(1, len(means) / grid.columns / 4)
+    if get_style().width is not None and get_style().axes is None and grid.figure.get_figheight() > height:
+        grid.figure.set_figheight(height)
+        max_ticks = (_MAX_TICKS, _MAX_TICKS_IF_LOW)
     for title, panel in grid.panels.items():
         mesh = panel.pcolormesh(np.ma.masked_invalid(means[title]), norm=scale, cmap=_COLOUR_MAP)
         panel.grid(False)
-        for axis, values, label in zip((panel.xaxis, panel.yaxis), ticks, labels, strict=True):
-            step = -(-len(values) // _MAX_TICKS)
+        for axis, values, label, most in zip((panel.xaxis, panel.yaxis), ticks, labels, max_ticks, strict=True):
+            step = -(-len(values) // most)
             texts = [plain_text(text) for text in format_sweep_values(values)]
             axis.set_ticks(np.arange(len(values))[::step] + 0.5, texts[::step])
             axis.set_label_text(label)
@@ -180,7 +211,17 @@ def _draw_panels(
     width = 72 * _PANEL_SHARE * grid.figure.get_figwidth() / grid.columns
     for title, panel in grid.panels.items():
         _write_means(panel, means[title], scale, width)
+        _slant_ticks(panel, width)
     return grid
+
+
+def _slant_ticks(panel: Axes, width: float) -> None:
+    """Slant the labels of the x axis if they would overlap in a panel of this width in points."""
+    labels = panel.get_xticklabels()
+    longest = max(len(label.get_text()) * _DIGIT_WIDTH * float(label.get_fontsize()) for label in labels)
+    if longest * len(labels) > width:
+        for label in labels:
+            label.set(rotation=45, ha="right", rotation_mode="anchor")
 
 
 def _write_means(panel: Axes, means: FloatArray, scale: Normalize, width: float) -> None:
@@ -188,7 +229,7 @@ def _write_means(panel: Axes, means: FloatArray, scale: Normalize, width: float)
     size = get_style().sizes["note"]
     texts = {(y, x): number(mean, 3) for (y, x), mean in np.ndenumerate(means) if np.isfinite(mean)}
     longest = max(map(len, texts.values()), default=0)
-    if longest * _DIGIT_WIDTH * size * means.shape[1] > width or len(means) > _MAX_TICKS:
+    if longest * _DIGIT_WIDTH * size * means.shape[1] > width or len(means) > len(panel.get_yticks()):
         return
     for (y, x), text in texts.items():
         colour = "white" if scale(means[y, x]) < 0.5 else "black"
