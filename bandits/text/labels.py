@@ -189,15 +189,6 @@ def drop_settings(label: str, paths: Collection[str]) -> str:
     return as_call(drop_settings(label[:start], paths) + title, remaining)
 
 
-def add_setting(label: str, name: str, value: str) -> str:
-    """Return a label that states a parameter, such as ``ucb1(c=2)`` for ``ucb1``."""
-    if re.search(rf"\b{re.escape(name.rpartition('.')[2])} ?=", label):
-        return label
-    if re.search(r"\w=.*\)$", label):
-        return f"{label[:-1]}, {name}={value})"
-    return f"{label}({name}={value})"
-
-
 def add_prefix(subject: str, text: str) -> str:
     """Return "subject: text", or the text alone if the subject is empty."""
     return f"{subject}: {text}" if subject else text

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -17,7 +18,7 @@ from ...registry import find
 from ...shell import shell_quote
 from ...simulation.declaring.classes import SUBCLASS_REMEDY
 from ...simulation.declaring.values import format_for_label
-from ...text.labels import add_setting, format_values
+from ...text.labels import format_values
 from ...text.wording import join_first_names
 from .cells import CellInfo, name_kind
 from .coordinates import N_BANDITS, Coordinate, find_size, is_number, list_coordinates, make_value_key, sort_values
@@ -332,7 +333,8 @@ def _place_variants(cells: Sequence[CellInfo], coordinate: Coordinate, swept_key
     has_none = None in positions.values()
     for group in group_by(cells, name_class).values():
         members = list(filter(coordinate.applies_to, group))
-        if coordinate.kind == "environment" and not has_none and _is_built_in(group[0]):
+        entries = (find("environment", name) for name in group[0].list_nested_names("environment"))
+        if coordinate.kind == "environment" and not has_none and all(entry and entry.built_in for entry in entries):
             members = [cell for cell in members if coordinate.read(cell) is not None]  # given means have no gap
         if spans_values(members, coordinate):
             positions |= {cell.key: coordinate.read(cell) for cell in members}
@@ -341,15 +343,14 @@ def _place_variants(cells: Sequence[CellInfo], coordinate: Coordinate, swept_key
     return positions
 
 
-def _is_built_in(cell: CellInfo) -> bool:
-    entries = (find("environment", name) for name in cell.list_nested_names("environment"))
-    return all(entry and entry.built_in for entry in entries)
-
-
 def state_own_value(label: str, cell: CellInfo, path: str) -> str:
     """Return the label of a baseline that fills an axis, with its own value if it has a parameter of that name."""
-    for own_path, value in cell.find_agent_values(path.rpartition(".")[2]).items():
-        label = add_setting(label, own_path, format_value(format_for_label(value)))
+    name = path.rpartition(".")[2]
+    if re.search(rf"\b{re.escape(name)} ?=", label):
+        return label
+    for own_path, value in cell.find_agent_values(name).items():
+        start = f"{label[:-1]}, " if re.search(r"\w=.*\)$", label) else f"{label}("
+        label = f"{start}{own_path}={format_value(format_for_label(value))})"
     return label
 
 

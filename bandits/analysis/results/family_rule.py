@@ -177,9 +177,9 @@ def _split_by_settings(
     for path, all_values in settings.items():
         name = path.rpartition(".")[2]
         values = {key: all_values.get(key) for key in positions}
-        texts = dict(zip(all_values, format_values(all_values.values()), strict=True))
+        written = ("None" if value is None else value for value in all_values.values())
+        texts = dict(zip(all_values, format_values(written), strict=True))
         has_lists = any(isinstance(value, list | dict) for value in values.values())
-        has_none = None in values.values()
         is_step = joins_steps and (has_lists or name.startswith("n_") or coordinate.is_horizon)
         is_follower = path in followers and (kind == "environment" or any(path in cell.tuned for cell in cells))
         may_repeat = is_step or is_follower or kind != coordinate.kind or any(name in names for names in tied)
@@ -189,12 +189,11 @@ def _split_by_settings(
                 continue
             by_position = {make_value_key(positions[key]): value for key, value in values.items()}
             in_order = [by_position[make_value_key(position)] for position in sort_values(positions.values())]
-            texts = dict.fromkeys(texts, format_values([in_order])[0])
+            texts = dict.fromkeys(texts, re.sub(r"(?<=[\[ ])null\b", "None", format_values([in_order])[0]))
         elif not any(f"{name}=None" in getattr(cell, kind) for cell in cells):
             texts = {key: text for key, text in texts.items() if all_values[key] is not None}
         for key in differences.keys() & texts.keys():
-            text = texts[key].replace("null", "None") if has_none else texts[key]
-            differences[key].append(f"{path}={text}")
+            differences[key].append(f"{path}={texts[key]}")
     return group_by(cells, lambda cell: tuple(differences[cell.key]))
 
 

@@ -57,7 +57,7 @@ def play(environments, agents):
 
 
 def store(folder, environments, agents, horizon=20, **options):
-    study = Experiment(name="study", environments=environments, agents=agents, horizon=horizon, replications=2)
+    study = Experiment(name="study", environments=environments, agents=agents, horizon=horizon, replications=12)
     return run(study, folder, settings=Settings(debug=True), **options)
 
 

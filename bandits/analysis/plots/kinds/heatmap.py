@@ -172,12 +172,11 @@ def _label_group(group: Sequence[CellInfo], cells: Sequence[CellInfo], kind: str
     own = [cell.settings_of(kind) for cell in group]
     namesakes = [cell.settings_of(kind) for cell in cells if cell.name_of(kind) == group[0].name_of(kind)]
     digests = find_implied_digests(cells)
+    shared = [(path, value) for path, value in own[0].items() if all(other.get(path) == value for other in own)]
     settings = [
         f"{path}={format_sweep_values([value])[0]}"
-        for path, value in own[0].items()
-        if path not in digests
-        and all(other.get(path) == value for other in own)
-        and any(other.get(path) != value for other in namesakes)
+        for path, value in shared
+        if path not in digests and any(other.get(path) != value for other in namesakes)
     ]
     return as_call(find_shared_title(group, kind), settings)
 
