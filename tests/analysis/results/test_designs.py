@@ -182,3 +182,13 @@ def test_four_heat_maps_fit_a_page_with_legible_labels():
         assert all(label.get_rotation() for label in panel.get_xticklabels())
         boxes = [label.get_window_extent() for label in panel.get_yticklabels()]
         assert not any(low.overlaps(high) for low, high in pairwise(boxes))
+
+
+@pytest.mark.slow
+def test_method_of_a_library_states_its_default_beside_a_swept_method(bandits):
+    pytest.importorskip("peft")
+    short = [part for text in ("steps=2", "held_out=16", "lr=0.01") for part in ("--set", f"*.{text}")]
+    methods = ["--agents", "lora", "--agents", "+lora(r=2),dora"]
+    assert bandits("run", "fine_tune", *methods, *short, "--replications", 2, "--workers", 1, "--out", "run").code == 0
+    (dora,) = [label for _, label in load("run").table("r", column="loss").rows if label.startswith("dora")]
+    assert dora.endswith("r=8)")
