@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import cast
 
 from ..errors import PlayError, PluginError
-from ..io.plugins.files import plugins
+from ..io.plugins.files import hash_plugins, plugins
 from ..io.plugins.fingerprint import Fingerprint, fingerprint
 from ..io.plugins.sources import Source, is_installed, read_loaded_modules, read_local_sources, read_module_sources
 from ..registry import Kind, find
@@ -100,13 +100,7 @@ def _build_code_state(origin: str, code_fingerprint: Fingerprint) -> CodeState:
     sources = [source for package in packages for source in _read_module_sources(package)]
     cells = [cell for file in code_fingerprint.files if (cell := _read_notebook_cell(file))]
 
-    digest = code_fingerprint.digest
-    is_plugin = any(
-        origin in (plugin.module, *(file_source.module for file_source in plugin.sources)) for plugin in plugins()
-    )
-    if digest is None and is_plugin:
-        hashes = [source.sha256 for plugin in plugins() for source in plugin.sources]
-        digest = hashlib.sha256("".join(sorted(hashes)).encode()).hexdigest()
+    digest = code_fingerprint.digest or hash_plugins(origin)
     sources = deduplicate_sources([*sources, *cells])
     return CodeState(digest, sources, code_fingerprint.has_secret, code_fingerprint.redacted)
 

@@ -69,7 +69,6 @@ class Velocity:
 
     name = "velocity"
     settings = SETTINGS
-    uses = (interpolate,)  # so that an edit of this function trains the cached networks again
 
     def data(self, settings, seed):
         return draw_data(20_000)

@@ -179,6 +179,14 @@ def make_importable(sources: Sequence[Source]) -> Path | None:
     return folder
 
 
+def hash_plugins(module: str) -> str | None:
+    """Hash the files of all plug-ins, for a module's code without a fingerprint; None if no plug-in has the module."""
+    sources = [source for plugin in plugins() for source in plugin.sources]
+    if module not in [plugin.module for plugin in plugins()] + [source.module for source in sources]:
+        return None
+    return hashlib.sha256("".join(sorted(source.sha256 for source in sources)).encode()).hexdigest()
+
+
 def get_original(path: str) -> str:
     """Return the path of the source for a temporary copy; any other path stays as it is."""
     return _originals.get(path, path)

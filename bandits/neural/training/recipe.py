@@ -73,9 +73,9 @@ class Recipe(Protocol):
 
     @property
     def uses(self) -> tuple[Any, ...]:
-        """Functions, classes and modules outside the recipe whose code affects the trained weights.
+        """Functions, classes and modules of installed packages whose source affects the trained weights. Optional.
 
-        Only the listed source is hashed, so also list the classes that a listed class uses.
+        The user's own code need not be listed. Of installed code, also list the classes that a listed class uses.
         """
 
     def data(self, settings: Mapping[str, Any], seed: int) -> Data:

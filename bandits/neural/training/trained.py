@@ -14,8 +14,9 @@ import inspect
 import json
 import textwrap
 import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+import uuid
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import cache
 from typing import Any
@@ -24,9 +25,13 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from ...errors import PlayError
+from ...errors import AdviceWarning, PlayError, warn_at_caller
+from ...io.plugins.files import hash_plugins
+from ...io.plugins.fingerprint import fingerprint
+from ...io.plugins.secret_digests import key_digest
 from ...io.store.cache import cache_folder, write_whole
 from ...registry import lookup
+from ...simulation.declaring.definitions import list_user_recipes
 from ..devices import configure_torch, deterministic
 from ..errors import WeightsNotFound
 from ..randomness import randomness_kept
@@ -36,6 +41,7 @@ from .model_files import hash_weights, hold_lock, make_damaged_file_error, read_
 from .recipe import Data, Draws, Recipe, parts
 
 CPU = torch.device("cpu")
+_initial_states: dict[str, str] = {}  # of recipes, by the state in which a recipe has left itself
 
 
 @dataclass(frozen=True)
@@ -77,7 +83,9 @@ def is_trained(name: str, seed: int = 0, **changes: Any) -> bool:
     needed = declared.needs(resolve_settings(name, changes))
     if not all(is_trained(recipe, seed, **settings) for recipe, settings in needed):
         return False
-    return _CacheEntry(declared.load(), seed, changes).exists
+    recipe = declared.load()
+    with _track_state(recipe) as state:
+        return _CacheEntry(recipe, seed, changes, state).exists
 
 
 def obtain(
@@ -104,24 +112,25 @@ def obtain(
         WeightsNotFound: The cached model is damaged.
         UsageError: The cache has no such model and cannot be written to.
     """
-    entry = _CacheEntry(recipe, seed, changes or {})
-    if not entry.exists:
-        with hold_lock(entry.facts_file.with_suffix(".lock")):
-            if not entry.exists:
-                entry.make(torch.device(device), report)
-    return entry.read()
+    with _track_state(recipe) as state:
+        entry = _CacheEntry(recipe, seed, changes or {}, state)
+        if not entry.exists:
+            with hold_lock(entry.facts_file.with_suffix(".lock")):
+                if not entry.exists:
+                    entry.make(torch.device(device), report)
+        return entry.read()
 
 
 class _CacheEntry:
     """The files of one model in the cache, with the recipe, settings, seed and data that determine the weights."""
 
-    def __init__(self, recipe: Recipe, seed: int, changes: Mapping[str, Any]) -> None:
+    def __init__(self, recipe: Recipe, seed: int, changes: Mapping[str, Any], state: str) -> None:
         self.recipe = recipe
         self.seed = seed
         self.settings = {**recipe.settings, **changes}
         with randomness_kept(CPU, seed):  # the same data in every process, even if drawn from the global generators
             self.data = recipe.data(self.settings, seed)
-        self.key = _content_key(recipe, self.settings, seed, self.data)
+        self.key = _content_key(recipe, self.settings, seed, self.data, state)
         self.facts_file = cache_folder() / "weights" / f"{recipe.name}-{self.key}.json"
         self.weights_file = self.facts_file.with_suffix(".safetensors")
 
@@ -154,7 +163,7 @@ class _CacheEntry:
             with randomness_kept(device, seed):  # a loss may use the global generators, as dropout does
                 return train(recipe, settings, seed, self.data, device, checkpoint, report)
 
-        with configure_torch(device):
+        with configure_torch(device), torch.enable_grad():  # a teacher may be asked for under no_grad
             model, curve = deterministic(device, learn, recipe.name)
 
         with configure_torch(CPU), torch.no_grad(), randomness_kept(CPU, seed):
@@ -204,19 +213,52 @@ def kept_tensor(name: str, decided_by: Tensor, make: Callable[[], Tensor]) -> Te
     return tensor
 
 
-def _content_key(recipe: Recipe, settings: Mapping[str, Any], seed: int, data: Data) -> str:
-    """Hash everything that determines the weights: code, settings, seed and data."""
+def _content_key(recipe: Recipe, settings: Mapping[str, Any], seed: int, data: Data, state: str = "") -> str:
+    """Hash everything that determines the weights: the recipe's code and state, settings, seed and data."""
     digest = hashlib.sha256(code_of(recipe).encode())
+    digest.update((state or _hash_state(recipe)).encode())
     digest.update(json.dumps([recipe.name, dict(settings), seed], sort_keys=True).encode())
     for tensor in parts(data):
         digest.update(np.ascontiguousarray(tensor.numpy()).tobytes())
     return digest.hexdigest()[:16]
 
 
+@contextmanager
+def _track_state(recipe: Recipe) -> Iterator[str]:
+    """Yield the hash of a recipe's state. The recipe's own changes in the block, as to a counter, are no edit."""
+    state = _hash_state(recipe)
+    try:
+        yield state
+    finally:
+        _initial_states[_hash_state(recipe)] = state
+
+
+def _hash_state(recipe: Recipe) -> str:
+    """Hash a user's recipe with its attributes, and all code and globals that it reads; empty for a built-in recipe."""
+    module = type(recipe).__module__
+    if module.startswith("bandits."):
+        return ""
+
+    code = fingerprint(recipe)
+    if __name__ in code.installed:  # the recipe may ask for any other model, such as a teacher
+        code = fingerprint((recipe, [other.target for _, other in sorted(list_user_recipes().items())]))
+    digest = (code.redacted or key_digest(code.digest)) if code.has_secret else code.digest  # logs hold the key
+    if digest := digest or hash_plugins(module):
+        return _initial_states.get(digest, digest)
+
+    warn_at_caller(
+        f"recipe '{recipe.name}' has no fingerprint, so its models are trained again in each process: do not let the "
+        "recipe call eval, or read a global object such as an open file or a lock",
+        AdviceWarning,
+    )
+    return uuid.uuid4().hex
+
+
 def code_of(recipe: Recipe) -> str:
     """Hash the code that determines the weights, without comments and docstrings. The source is read only once."""
     kind = type(recipe)
-    return _hash_definitions((kind.data, kind.build, kind.loss, kind.finish, train, rate_at, Draws, *recipe.uses))
+    uses = getattr(recipe, "uses", ())
+    return _hash_definitions((kind.data, kind.build, kind.loss, kind.finish, train, rate_at, Draws, *uses))
 
 
 @cache

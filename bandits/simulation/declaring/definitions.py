@@ -64,7 +64,7 @@ def list_declared_specs(experiment: Declaration) -> list[Spec]:
 def find_cell_definitions(cell: AnyCell) -> dict[Name, UserDefinition]:
     """Return the user's definitions that a cell plays."""
     specs = list_cell_specs(cell)
-    return find_definitions(specs) if specs else _list_recipes()  # a training has no specification
+    return find_definitions(specs) if specs else list_user_recipes()  # a training has no specification
 
 
 def list_cell_specs(cell: AnyCell) -> list[Spec]:
@@ -89,7 +89,7 @@ def find_definitions(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
             if not entry.built_in:
                 definitions[entry.kind, entry.name] = UserDefinition(entry.target, entry.origin)
         if spec.kind == "trial":  # a trial may ask for any trained model
-            definitions |= _list_recipes()
+            definitions |= list_user_recipes()
 
         for word in _find_identifiers(spec):
             if cls := _find_user_class(word):
@@ -125,7 +125,8 @@ def _find_references(spec: Spec) -> Iterator[Reference]:
             yield from list_references(spec.types.get(name))
 
 
-def _list_recipes() -> dict[Name, UserDefinition]:
+def list_user_recipes() -> dict[Name, UserDefinition]:
+    """Return the training recipes that the user has registered."""
     recipes = [entry for entry in list_loaded_entries() if entry.kind == "recipe" and not entry.built_in]
     return {(entry.kind, entry.name): UserDefinition(entry.target, entry.origin) for entry in recipes}
 

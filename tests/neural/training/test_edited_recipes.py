@@ -1,0 +1,147 @@
+"""The cached model of a user's recipe belongs to the present code, and an unchanged recipe trains only once."""
+
+import pytest
+from neural_fixtures import forked
+
+from bandits import NeuralExperiment, load, load_plugin, trial
+from bandits.errors import AdviceWarning
+from bandits.neural.training.trained import is_trained, trained
+from bandits.runs import start
+from bandits.scheduler.settings import Settings
+
+pytestmark = pytest.mark.usefixtures("own_cache")
+
+# Adam moves the weight by the rate in each step, so the weight ends at -2 times the sign of the slope.
+RECIPE = """
+import threading
+import torch
+from bandits.neural.plugins import register_recipe, register_trial
+from bandits.neural.training.declared import Declared
+from bandits.neural.training.trained import trained
+
+SETTINGS = {"steps": 4, "batch": 1, "rate": 0.5, "average": 0.0}
+SIGN = +1
+LOSSES = []
+
+def get_slope():
+    return +2 * SIGN
+
+class Line(torch.nn.Linear):
+    def forward(self, x):
+        return +3 * self.weight * x
+
+class Descent:
+    name = "descent"
+    settings = SETTINGS
+
+    def __init__(self, factor=1):
+        self.factor = factor
+
+    def data(self, settings, seed):
+        return torch.ones(3, 1)
+
+    def build(self, settings, data):
+        line = Line(1, 1, bias=False)
+        torch.nn.init.zeros_(line.weight)
+        return line
+
+    def loss(self, model, x, draws, settings):
+        loss = self.factor * get_slope() * model(x).mean()
+        LOSSES.append(loss.item())
+        return loss
+
+    def finish(self, model, data):
+        pass
+
+    def gates(self, model, settings, seed):
+        return {}
+
+class Student(Descent):
+    name = "student"
+
+    def finish(self, model, data):
+        model.weight.copy_(trained("descent").model.weight)
+
+register_recipe("descent", Declared(SETTINGS, load=lambda: Descent(+4)))
+register_recipe("student", Declared(SETTINGS, load=Student))
+
+@register_trial("weigh")
+class Weigh:
+    def run(self, batch):
+        batch.log(1, "weight", batch.trained("descent").weight.item())
+"""
+WITH_LOCK = RECIPE.replace("LOSSES = []", "LOSSES = [threading.Lock()]")
+
+
+@pytest.fixture
+def load_text(plugin):
+    return lambda text: load_plugin(plugin(text, "descent.py"))
+
+
+def train_weight(name="descent"):
+    return round(trained(name).model.weight.item(), 4)
+
+
+@pytest.mark.parametrize("name", ["descent", "student"])
+@pytest.mark.parametrize("number", [1, 2, 3, 4], ids=["constant", "function", "network", "argument"])
+def test_edit_outside_the_recipe_class_trains_the_model_again(load_text, name, number):
+    load_text(RECIPE)
+    assert train_weight(name) == -2
+
+    load_text(RECIPE.replace(f"+{number}", f"-{number}") + "# edited")
+    assert train_weight(name) == 2
+
+
+def test_model_is_found_in_another_process_after_an_edit_of_the_trial(load_text, plugin, own_cache):
+    module = load_text(RECIPE)
+    for seed in (0, 1, 0):
+        trained("descent", seed)
+    assert len(module.LOSSES) == 8, "the recipe's own list of losses is no edit"
+
+    path = plugin(RECIPE.replace("log(1,", "log(2,"), "renamed.py")
+    process = forked(
+        f"import os, bandits; os.environ['BANDITS_CACHE'] = {str(own_cache)!r}\n"
+        f"module = bandits.load_plugin({str(path)!r}); module.trained('descent', 1); assert not module.LOSSES"
+    )
+    process.join()
+    assert process.exitcode == 0
+
+
+def test_second_run_in_one_process_does_not_take_the_model_in_memory(load_text, tmp_path):
+    module = load_text(RECIPE)
+    study = NeuralExperiment(name="weigh", trials=[trial("weigh")], replications=1)
+
+    for sign in (1, -1):
+        module.SIGN = sign
+        start(study, tmp_path / f"run{sign}", Settings(debug=True))
+
+        assert load(tmp_path / f"run{sign}").to_pandas("weight")["value"].item() == pytest.approx(-2 * sign, rel=1e-4)
+
+
+def test_plug_in_without_a_fingerprint_is_cached_until_its_file_changes(load_text):
+    load_text(WITH_LOCK)
+    assert train_weight() == -2
+    assert is_trained("descent")
+
+    load_text(WITH_LOCK.replace("+1", "-1") + "# edited")
+    assert train_weight() == 2
+
+
+def test_other_recipe_without_a_fingerprint_is_never_found(load_text, monkeypatch):
+    module = load_text(WITH_LOCK)
+    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+
+    for sign in (1, -1):
+        module.SIGN = sign
+        with pytest.warns(AdviceWarning, match="'descent' has no fingerprint"):
+            assert train_weight() == -2 * sign
+
+
+def test_key_cannot_confirm_a_guessed_password_without_the_signing_key(load_text, monkeypatch):
+    load_text(RECIPE.replace("LOSSES = []", "LOSSES = ['sesame']"))
+    guessed = trained("descent").key
+
+    monkeypatch.setenv("DATA_PASSWORD", "sesame")
+    load_text(RECIPE.replace("LOSSES = []", "LOSSES = ['sesame']  # loaded again"))
+
+    assert trained("descent").key != guessed
