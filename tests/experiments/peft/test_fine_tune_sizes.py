@@ -43,6 +43,30 @@ def test_unequal_micro_batches_give_the_gradients_of_the_whole_batch(declare, ta
     assert pieces.activation_bytes == pytest.approx(2 / 5 * whole.activation_bytes, rel=0.1)
 
 
+@pytest.mark.parametrize(("is_detached", "extra_bytes"), [(True, 0), (False, 1000 * 16 * 4)])
+def test_activation_bytes_count_only_tensors_that_the_backward_pass_gets(declare, is_detached, extra_bytes):
+    def add_product(layer, inputs, output):
+        product = (torch.ones(1000, 16) @ layer.weight.T).sum()  # saves the ones
+        return output + (product.detach() if is_detached else product)
+
+    plain, extended = (prepare(declare(method="full")) for _ in range(2))
+    layers = (layer for name, layer in extended.tuner.model.named_modules() if name.endswith("query"))
+    next(layers).register_forward_hook(add_product)
+    plain.step(1)
+    extended.step(1)
+
+    assert extended.activation_bytes - plain.activation_bytes == extra_bytes
+
+
+def test_state_bytes_count_each_sparse_tensor(declare):
+    training = prepare(declare())
+    before = training.count_state_bytes()
+
+    training.tuner.masks = [torch.eye(5).to_sparse() for _ in range(3)]
+
+    assert training.count_state_bytes() - before == 3 * 5 * (2 * 8 + 4)
+
+
 def test_method_and_head_are_clipped_together_as_in_a_plain_loop(declare):
     plain, clipped = prepare(declare()), prepare(declare(max_grad_norm=0.07, micro_batch=3))
     expected, found = ([*each.tuner.weights, *each.head.parameters()] for each in (plain, clipped))
