@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import os
 import warnings
+from unittest import mock
 
 import pytest
 import torch
 from gpu_jobs import Probe
 
-from bandits import Experiment, NeuralExperiment, agent, environment, load, register_agent, trial
+from bandits import Experiment, NeuralExperiment, agent, environment, load, register_agent, register_trial, trial
 from bandits.io.plugins import load_plugin
 from bandits.neural import devices
+from bandits.neural.agents import ModuleAgent
+from bandits.neural.trials.cells import TrialCell
+from bandits.neural.trials.job import TrialJob
 from bandits.runs import resume, start
 from bandits.runs.costs import predict
 from bandits.runs.declarations import plan_experiment
@@ -105,6 +109,50 @@ def test_workers_see_no_gpu_only_with_device_cpu(monkeypatch, backend, device, v
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "0,1")
 
     assert play_probe(Probe("numpy"), Settings(backend, workers=1, device=device))["visible"] == visible
+
+
+@pytest.fixture
+def no_stream(stand_in):
+    """Fail if an optimiser asks for the GPU's stream."""
+    with (
+        mock.patch("torch.accelerator.current_accelerator", return_value=torch.device("cuda")),
+        mock.patch("torch.accelerator.current_stream", side_effect=AssertionError("this call opens GPU 0")),
+    ):
+        yield
+
+
+def test_torch_agent_without_gpus_is_planned_and_played_without_a_gpu(stand_in, no_stream, tmp_path):
+    @register_agent("greedy_line")
+    class GreedyLine(ModuleAgent):
+        def network(self):
+            return torch.nn.Linear(self.n_features, self.n_arms)
+
+        def loss(self, net, context, action, reward):
+            return (net(context).gather(1, action[:, None])[:, 0] - reward).square().mean()
+
+    digits = environment("classification", data="digits")
+    study = Experiment(name="line", environments=[digits], agents=[agent("greedy_line")], **SIZES)
+
+    assert start(study, tmp_path / "run", Settings(debug=True)).failures == []
+    assert stand_in.owner is None
+
+
+@pytest.mark.parametrize("calls_cuda", [False, True])
+def test_trial_without_gpus_opens_a_gpu_only_by_its_own_call(stand_in, no_stream, calls_cuda):
+    @register_trial("one_step")
+    class OneStep:
+        def run(self, batch):
+            weight = (torch.zeros(1).cuda() if calls_cuda else torch.zeros(1)).requires_grad_()
+            weight.sum().backward()
+            torch.optim.Adam([weight], lr=0.5).step()
+            batch.log(1, "weight", weight.item())
+
+    original_methods = dict(vars(torch.optim.Optimizer))
+    output = TrialJob(TrialCell(trial("one_step"), seed=1, replications=1)).run(0, 1)
+
+    assert output.rows["value"].to_pylist() == pytest.approx([-0.5])
+    assert (stand_in.owner is not None) == calls_cuda
+    assert vars(torch.optim.Optimizer) == original_methods
 
 
 def test_planning_and_replays_see_no_gpu_with_device_cpu(walks, monkeypatch):

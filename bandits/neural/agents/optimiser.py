@@ -21,6 +21,7 @@ from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 from ... import checks
 from ...errors import BadParameter
 from ...simulation.checking.used_names import list_functions
+from ..devices import skip_capture_check
 from ..errors import NumericalError, ShapeError
 from ..randomness import randomness_kept, seed_everything
 from .comparison import compare_optimisers, has_hooks, list_settings
@@ -363,6 +364,7 @@ class Optimiser:
                 )
 
 
+@skip_capture_check()  # planning builds an agent outside any job
 def _find_layout(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], stacks: Sequence[int]) -> _Layout:
     """Take a step with a throw-away optimiser, and look at its state; ``stacks`` has the number of each weight's stack.
 
