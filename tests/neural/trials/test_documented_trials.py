@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import re
+import sys
 
 import lora_page
 import pytest
 import snippets
+import torch
 
 from bandits import NeuralExperiment, load, load_plugin, trial
 from bandits.io.store.run_folder import RunFolder
+from bandits.neural.batch import Batch
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
 
@@ -64,6 +67,33 @@ def test_training_script_example_learns_with_independent_replications(bandits, t
     learned, too_slow = log.summary(metric="accuracy")["mean"]
     assert learned > 0.85 > too_slow
     assert log.to_pandas("loss")["value"].is_unique
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the loopback interface has another name")
+def test_two_torchrun_jobs_at_once_give_the_losses_of_a_single_process(bandits, tmp_path, monkeypatch):
+    monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo")
+    for block in snippets.blocks(REFERENCE):
+        if block.file in ("train_ddp.py", "data_parallel.py"):
+            (tmp_path / block.file).write_text(block.text)
+    command = re.search(r"`bandits (run data_parallel\.py .*?)`", REFERENCE.read_text())[1]
+
+    result = bandits(*command.split(), "--device", "cpu", "--seed", 5)
+
+    assert result.code == 0, result.err
+    logged = load("results/ddp").to_pandas("loss").pivot(index="step", columns="replication", values="value")
+    for replication in (0, 1):
+        torch.manual_seed(Batch(5, [replication], torch.device("cpu")).seed32)
+        x = torch.randn(64, 4)
+        model = torch.nn.Linear(4, 1)
+        optimiser = torch.optim.SGD(model.parameters(), lr=0.05)
+        losses = []
+        for _ in range(21):
+            optimiser.zero_grad()
+            loss = (model(x)[:, 0] - x.sum(1)).square().mean()
+            loss.backward()
+            optimiser.step()
+            losses.append(loss.item())
+        assert logged[replication].tolist() == pytest.approx(losses[1:], rel=1e-4)
 
 
 def test_lora_search_example_saves_adapter_that_peft_loads(bandits, monkeypatch):
