@@ -49,6 +49,7 @@ class EditPhotographs(ShowsPhotographs, Edit, DeclaresVerdictRules):
 
     gpus: ClassVar = 1.0
     at_once: ClassVar = 1
+    _takes_batches: ClassVar = True
     pilot: ClassVar = {"steps": 2}
     methods: ClassVar[Sequence[str]] = tuple(name for name in TAKES if name not in ("nearest", "null_text"))
     later_parameters: ClassVar = ("offload",)

@@ -46,6 +46,7 @@ class NoiseSearch(ABC):
     """
 
     at_once: ClassVar = 1
+    _takes_batches: ClassVar = True
     headline: ClassVar = ("reward", "diversity")
     larger_is_better: ClassVar = ("reward", "diversity", "best_reward")
     counts: ClassVar = ("calls",)

@@ -60,6 +60,7 @@ class StylePhotographs(ShowsPhotographs):
 
     gpus: ClassVar = 1.0
     at_once: ClassVar = 1
+    _takes_batches: ClassVar = True
     pilot: ClassVar = {"steps": 2}
     families: ClassVar = ("stable_cascade",)
     headline: ClassVar = ("style_similarity",)

@@ -71,7 +71,7 @@ def make_text_encoder(folder):
 
 def save_pipeline(folder: Path, make=tiny, **parts) -> Path:
     """Save a complete tiny pipeline, and return the folder."""
-    folder.mkdir(parents=True)
+    folder.mkdir(parents=True, exist_ok=True)
     encoder, tokenizer = make_text_encoder(folder)
     for file in folder.iterdir():
         file.unlink()
@@ -143,3 +143,85 @@ def add_projection(encoder):
 
     encoder.config.projection_dim = encoder.config.hidden_size
     return transformers.CLIPTextModelWithProjection(encoder.config)
+
+
+def make_tiny_flux(**parts):
+    """A random pipeline of the real classes: latents 4 x 8 x 8, images 3 x 64 x 64."""
+    torch.manual_seed(0)
+    transformer = diffusers.FluxTransformer2DModel(
+        in_channels=16, num_layers=1, num_single_layers=1, attention_head_dim=16, num_attention_heads=2,
+        joint_attention_dim=32, pooled_projection_dim=32, guidance_embeds=True, axes_dims_rope=(4, 4, 8),
+    )  # fmt: skip  # the library's settings in rows
+    vae = diffusers.AutoencoderKL(
+        latent_channels=4, block_out_channels=(8, 8, 8, 8), norm_num_groups=4, shift_factor=0.1, scaling_factor=0.3,
+        down_block_types=("DownEncoderBlock2D",) * 4, up_block_types=("UpDecoderBlock2D",) * 4,
+    )  # fmt: skip  # the library's settings in rows
+    scheduler = diffusers.FlowMatchEulerDiscreteScheduler(use_dynamic_shifting=True)
+    lacking = dict.fromkeys(("text_encoder", "tokenizer", "text_encoder_2", "tokenizer_2"))
+    pipeline = diffusers.FluxPipeline(transformer=transformer, vae=vae, scheduler=scheduler, **lacking | parts)
+    pipeline.set_progress_bar_config(disable=True)
+    return pipeline
+
+
+def save_tiny_flux(path):
+    """Save a whole tiny Flux pipeline, and return its folder."""
+    import transformers
+    from tokenizers import Tokenizer, models, pre_tokenizers
+
+    words = path / "words"
+    words.mkdir()
+    encoder, tokenizer = make_text_encoder(words)
+
+    letters = Tokenizer(models.WordLevel({"<pad>": 0, "</s>": 1, "<unk>": 2, "a": 3}, unk_token="<unk>"))
+    letters.pre_tokenizer = pre_tokenizers.Whitespace()
+    t5_tokenizer = transformers.PreTrainedTokenizerFast(tokenizer_object=letters, pad_token="<pad>", eos_token="</s>")
+    config = transformers.T5Config(vocab_size=8, d_model=32, d_kv=8, d_ff=16, num_layers=1, num_heads=2)
+    t5_encoder = transformers.T5EncoderModel(config)
+
+    parts = {"text_encoder": encoder, "tokenizer": tokenizer, "text_encoder_2": t5_encoder, "tokenizer_2": t5_tokenizer}
+    make_tiny_flux(**parts).save_pretrained(path / "model")
+    return path / "model"
+
+
+def make_cascade_unet(**changes):
+    blocks = ("SDCascadeResBlock", "SDCascadeTimestepBlock", "SDCascadeAttnBlock")
+    settings = {
+        "conditioning_dim": 16, "block_out_channels": (8, 8), "num_attention_heads": (1, 1),
+        "down_num_layers_per_block": (1, 1), "up_num_layers_per_block": (1, 1), "down_blocks_repeat_mappers": (1, 1),
+        "up_blocks_repeat_mappers": (1, 1), "block_types_per_layer": (blocks,) * 2, "switch_level": (False,),
+        "clip_text_pooled_in_channels": 32, "timestep_ratio_embedding_dim": 16, "patch_size": 1,
+    }  # fmt: skip  # the library's settings in rows
+    return diffusers.StableCascadeUNet(**settings | changes)
+
+
+def save_tiny_cascade(path):
+    """Save a whole tiny pipeline of the real classes with its previewer: latents 4 x 3 x 3, images 3 x 128 x 128."""
+    import transformers
+    from diffusers.pipelines.stable_cascade.pipeline_stable_cascade import PaellaVQModel
+    from safetensors.torch import save_file
+
+    from bandits.neural.pipelines.style_networks import previewer
+
+    torch.manual_seed(0)
+    encoder, tokenizer = make_text_encoder(path)
+    vision_config = transformers.CLIPVisionConfig(
+        hidden_size=16, intermediate_size=16, num_hidden_layers=1, num_attention_heads=2, image_size=16, patch_size=8,
+        projection_dim=12,
+    )  # fmt: skip  # the library's settings in rows
+    prior = diffusers.StableCascadePriorPipeline(
+        tokenizer=tokenizer,
+        text_encoder=add_projection(encoder),
+        prior=make_cascade_unet(in_channels=4, out_channels=4, clip_text_in_channels=32, clip_image_in_channels=12),
+        scheduler=diffusers.DDPMWuerstchenScheduler(),
+        feature_extractor=transformers.CLIPImageProcessor(size=16, crop_size=16),
+        image_encoder=transformers.CLIPVisionModelWithProjection(vision_config),
+    )
+
+    model = path / "model"
+    prior.save_pretrained(model)
+    decoder = make_cascade_unet(in_channels=4, out_channels=4, effnet_in_channels=4, patch_size=2)
+    decoder.save_pretrained(model / "decoder")
+    vqgan = PaellaVQModel(bottleneck_blocks=1, embed_dim=8, latent_channels=4, num_vq_embeddings=8)
+    vqgan.save_pretrained(model / "vqgan")
+    save_file(previewer(4, 8).state_dict(), model / "previewer.safetensors")
+    return model

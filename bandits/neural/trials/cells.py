@@ -173,8 +173,10 @@ class TrialCell:
 
     @property
     def takes_batches(self) -> bool:
-        """Whether one call of ``run`` can compute several replications. A user's class must say so, by ``at_once``."""
-        return self.trial.built_in or int(self.attribute("at_once", 1)) > 1
+        """Whether one call of ``run`` can compute several replications. A class says so by ``at_once``."""
+        if self.trial.built_in and self.attribute("_takes_batches", False):  # although its default is a batch of one
+            return True
+        return int(self.attribute("at_once", AT_ONCE if self.trial.built_in else 1)) > 1
 
     def choose_batch_size(self, batch: int | None) -> int:
         """Return the replications per batch, given the user's choice, if any."""

@@ -8,7 +8,7 @@ import re
 import pytest
 import torch
 from neural_models import noise
-from tiny_pipelines import diffusers, make_text_encoder
+from tiny_pipelines import make_tiny_flux, save_tiny_flux
 
 from bandits import load as open_log
 from bandits import trial
@@ -23,44 +23,9 @@ from bandits.neural.pipelines.flux import Flux, Prompt
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
 
 
-def make_tiny_flux(**parts):
-    """A random pipeline of the real classes: latents 4 x 8 x 8, images 3 x 64 x 64."""
-    torch.manual_seed(0)
-    transformer = diffusers.FluxTransformer2DModel(
-        in_channels=16, num_layers=1, num_single_layers=1, attention_head_dim=16, num_attention_heads=2,
-        joint_attention_dim=32, pooled_projection_dim=32, guidance_embeds=True, axes_dims_rope=(4, 4, 8),
-    )  # fmt: skip  # the library's settings in rows
-    vae = diffusers.AutoencoderKL(
-        latent_channels=4, block_out_channels=(8, 8, 8, 8), norm_num_groups=4, shift_factor=0.1, scaling_factor=0.3,
-        down_block_types=("DownEncoderBlock2D",) * 4, up_block_types=("UpDecoderBlock2D",) * 4,
-    )  # fmt: skip  # the library's settings in rows
-    scheduler = diffusers.FlowMatchEulerDiscreteScheduler(use_dynamic_shifting=True)
-    lacking = dict.fromkeys(("text_encoder", "tokenizer", "text_encoder_2", "tokenizer_2"))
-    pipeline = diffusers.FluxPipeline(transformer=transformer, vae=vae, scheduler=scheduler, **lacking | parts)
-    pipeline.set_progress_bar_config(disable=True)
-    return pipeline
-
-
 @pytest.fixture(scope="module")
 def flux_folder(tmp_path_factory):
-    """A whole tiny pipeline, as save_pretrained writes it."""
-    import transformers
-    from tokenizers import Tokenizer, models, pre_tokenizers
-
-    path = tmp_path_factory.mktemp("flux")
-    words = path / "words"
-    words.mkdir()
-    encoder, tokenizer = make_text_encoder(words)
-
-    letters = Tokenizer(models.WordLevel({"<pad>": 0, "</s>": 1, "<unk>": 2, "a": 3}, unk_token="<unk>"))
-    letters.pre_tokenizer = pre_tokenizers.Whitespace()
-    t5_tokenizer = transformers.PreTrainedTokenizerFast(tokenizer_object=letters, pad_token="<pad>", eos_token="</s>")
-    config = transformers.T5Config(vocab_size=8, d_model=32, d_kv=8, d_ff=16, num_layers=1, num_heads=2)
-    t5_encoder = transformers.T5EncoderModel(config)
-
-    parts = {"text_encoder": encoder, "tokenizer": tokenizer, "text_encoder_2": t5_encoder, "tokenizer_2": t5_tokenizer}
-    make_tiny_flux(**parts).save_pretrained(path / "model")
-    return path / "model"
+    return save_tiny_flux(tmp_path_factory.mktemp("flux"))
 
 
 def make_prompt(value: float, guidance: float = 3.5) -> Prompt:

@@ -10,7 +10,7 @@ from itertools import combinations
 import pytest
 import torch
 from neural_models import noise
-from tiny_pipelines import add_projection, diffusers, make_text_encoder
+from tiny_pipelines import save_tiny_cascade
 
 from bandits import load as open_log
 from bandits import trial
@@ -19,51 +19,8 @@ from bandits.neural.batch import Batch
 from bandits.neural.errors import AdapterError
 from bandits.neural.methods.diffusion.models.own_images import load_photographs
 from bandits.neural.pipelines.stable_cascade import StableCascade
-from bandits.neural.pipelines.style_networks import previewer
 
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
-
-
-def make_unet(**changes):
-    blocks = ("SDCascadeResBlock", "SDCascadeTimestepBlock", "SDCascadeAttnBlock")
-    settings = {
-        "conditioning_dim": 16, "block_out_channels": (8, 8), "num_attention_heads": (1, 1),
-        "down_num_layers_per_block": (1, 1), "up_num_layers_per_block": (1, 1), "down_blocks_repeat_mappers": (1, 1),
-        "up_blocks_repeat_mappers": (1, 1), "block_types_per_layer": (blocks,) * 2, "switch_level": (False,),
-        "clip_text_pooled_in_channels": 32, "timestep_ratio_embedding_dim": 16, "patch_size": 1,
-    }  # fmt: skip  # the library's settings in rows
-    return diffusers.StableCascadeUNet(**settings | changes)
-
-
-def save_tiny_cascade(path):
-    """Save a whole tiny pipeline of the real classes with its previewer: latents 4 x 3 x 3, images 3 x 128 x 128."""
-    import transformers
-    from diffusers.pipelines.stable_cascade.pipeline_stable_cascade import PaellaVQModel
-    from safetensors.torch import save_file
-
-    torch.manual_seed(0)
-    encoder, tokenizer = make_text_encoder(path)
-    vision_config = transformers.CLIPVisionConfig(
-        hidden_size=16, intermediate_size=16, num_hidden_layers=1, num_attention_heads=2, image_size=16, patch_size=8,
-        projection_dim=12,
-    )  # fmt: skip  # the library's settings in rows
-    prior = diffusers.StableCascadePriorPipeline(
-        tokenizer=tokenizer,
-        text_encoder=add_projection(encoder),
-        prior=make_unet(in_channels=4, out_channels=4, clip_text_in_channels=32, clip_image_in_channels=12),
-        scheduler=diffusers.DDPMWuerstchenScheduler(),
-        feature_extractor=transformers.CLIPImageProcessor(size=16, crop_size=16),
-        image_encoder=transformers.CLIPVisionModelWithProjection(vision_config),
-    )
-
-    model = path / "model"
-    prior.save_pretrained(model)
-    decoder = make_unet(in_channels=4, out_channels=4, effnet_in_channels=4, patch_size=2)
-    decoder.save_pretrained(model / "decoder")
-    vqgan = PaellaVQModel(bottleneck_blocks=1, embed_dim=8, latent_channels=4, num_vq_embeddings=8)
-    vqgan.save_pretrained(model / "vqgan")
-    save_file(previewer(4, 8).state_dict(), model / "previewer.safetensors")
-    return model
 
 
 @pytest.fixture(scope="module")

@@ -17,6 +17,7 @@ from bandits.io.store.parts import encode
 from bandits.neural.batch import Batch
 from bandits.neural.devices import choose_device
 from bandits.neural.experiment import TrialCell
+from bandits.neural.plugins import register_sampler, register_trial
 from bandits.neural.trials import checkpoints
 from bandits.neural.trials import job as trial_job
 from bandits.neural.trials.job import TrialJob
@@ -171,6 +172,39 @@ def test_unseeded_generator_is_reported_once(plugin, monkeypatch):
     (note,) = output.list_notes()
     assert all(fact in note for fact in ("unseeded", "another numpy,", "bandits verify", "batch.noise"))
     assert job.run(2, 2).list_notes() == [], "once is enough"
+
+
+def test_each_own_method_is_run_twice(monkeypatch):
+    monkeypatch.setattr(trial_job, "_QUICK_S", float("inf"))
+    monkeypatch.setattr(trial_job, "_repeated", set())
+    history = []
+
+    @register_sampler
+    def steady(network, z, noise, *, calls):
+        return z
+
+    @register_sampler
+    def drifting(network, z, noise, *, calls):
+        history.append(z)
+        return z + len(history)
+
+    @register_trial("two_methods")
+    class TwoMethods:
+        def __init__(self, *, method):
+            self.method = method
+
+        def run(self, batch):
+            history.append(batch)
+            batch.log(1, "length", len(history) if self.method == "counting" else 0)
+
+    def is_reported(name, **parameters):
+        output = TrialJob(TrialCell(trial(name, **parameters), seed=3, replications=1)).run(0, 1)
+        return any("run twice, logs another" in note for note in output.list_notes())
+
+    assert not is_reported("sample_mixture", method="steady", samples=4, fine=0)
+    assert is_reported("sample_mixture", method="drifting", samples=4, fine=0)
+    assert not is_reported("two_methods", method="constant")
+    assert is_reported("two_methods", method="counting")
 
 
 def test_killed_trial_resumes_from_checkpoint_bit_for_bit(learner, tmp_path, monkeypatch):
