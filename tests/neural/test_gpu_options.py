@@ -112,16 +112,17 @@ def test_workers_see_no_gpu_only_with_device_cpu(monkeypatch, backend, device, v
 
 
 @pytest.fixture
-def no_stream(stand_in):
-    """Fail if an optimiser asks for the GPU's stream."""
+def current_stream(stand_in):
+    """A mock of the call with which an optimiser opens GPU 0."""
     with (
         mock.patch("torch.accelerator.current_accelerator", return_value=torch.device("cuda")),
-        mock.patch("torch.accelerator.current_stream", side_effect=AssertionError("this call opens GPU 0")),
+        mock.patch("torch.accelerator.current_stream") as current_stream,
     ):
-        yield
+        current_stream.return_value.is_capturing.return_value = False
+        yield current_stream
 
 
-def test_torch_agent_without_gpus_is_planned_and_played_without_a_gpu(stand_in, no_stream, tmp_path):
+def test_torch_agent_without_gpus_is_planned_and_played_without_a_gpu(stand_in, current_stream, tmp_path):
     @register_agent("greedy_line")
     class GreedyLine(ModuleAgent):
         def network(self):
@@ -135,10 +136,11 @@ def test_torch_agent_without_gpus_is_planned_and_played_without_a_gpu(stand_in, 
 
     assert start(study, tmp_path / "run", Settings(debug=True)).failures == []
     assert stand_in.owner is None
+    assert not current_stream.called
 
 
 @pytest.mark.parametrize("calls_cuda", [False, True])
-def test_trial_without_gpus_opens_a_gpu_only_by_its_own_call(stand_in, no_stream, calls_cuda):
+def test_trial_without_gpus_opens_a_gpu_only_by_its_own_call(stand_in, current_stream, calls_cuda):
     @register_trial("one_step")
     class OneStep:
         def run(self, batch):
@@ -152,6 +154,7 @@ def test_trial_without_gpus_opens_a_gpu_only_by_its_own_call(stand_in, no_stream
 
     assert output.rows["value"].to_pylist() == pytest.approx([-0.5])
     assert (stand_in.owner is not None) == calls_cuda
+    assert not current_stream.called
     assert vars(torch.optim.Optimizer) == original_methods
 
 

@@ -77,6 +77,7 @@ class Optimiser:
         BadParameter: There is nothing to train, or the optimiser or the scheduler needs an argument for its step.
     """
 
+    @skip_capture_check()  # planning builds an agent outside any job
     def __init__(
         self,
         networks: Sequence[AgentNetworks],
@@ -364,7 +365,6 @@ class Optimiser:
                 )
 
 
-@skip_capture_check()  # planning builds an agent outside any job
 def _find_layout(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], stacks: Sequence[int]) -> _Layout:
     """Take a step with a throw-away optimiser, and look at its state; ``stacks`` has the number of each weight's stack.
 
