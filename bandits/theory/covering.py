@@ -13,8 +13,10 @@ import numpy as np
 
 from ..numerics.arrays import FloatArray
 from ..numerics.compiled import InterpretedAtFirst
-from . import simplex
+from ..numerics.kernels import inline, kernel
+from .simplex import FAILED, new_work, solve_in_work
 
+MAX_DENSE_ENTRIES = 256**2  # for our simplex; a larger program goes to HiGHS, as a sparse matrix
 _TOLERANCE = 1e-9  # relative gap between primal and dual value
 _SPARSE_TOLERANCE = 1e-7  # the same, where exact arithmetic is out of reach
 
@@ -25,20 +27,47 @@ _small_programs = InterpretedAtFirst(budget=50_000)
 def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray] | None:
     """Minimise ``cost . c`` with ``matrix c >= need > 0``, cost > 0. Return (c, dual), or None if uncertified."""
     m, n = matrix.shape
-    column_scale = power_of_2(1.0 / cost)
-    row_scale = power_of_2(1.0 / (matrix * column_scale).max(axis=1))
-    scaled = np.ascontiguousarray(matrix * row_scale[:, None] * column_scale)
-    lower = np.concatenate([np.zeros(n), need * row_scale])
-    rates = np.concatenate([cost * column_scale, np.zeros(m)])
-    unit = power_of_2(lower.max())
-
     updates = m * n * (m + n)  # about one pivot for each variable
-    new_work, solve_in_work = _small_programs.choose(updates, simplex.new_work, simplex.solve_in_work)
+    (solve,) = _small_programs.choose(updates, scale_and_solve)
+    is_certified, c, y = solve(np.array(matrix, dtype=np.float64, order="C"), need, cost)
+    return (c, y) if is_certified else None
+
+
+@kernel
+def scale_and_solve(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[bool, FloatArray, FloatArray]:
+    """Return whether the simplex is certified, c and the dual, for the program of `solve_simplex`.
+
+    Each cost, the largest entry of each row and the largest need are scaled to about 1. The matrix is overwritten.
+    """
+    m, n = matrix.shape
+    column_scale = np.empty(n)
+    rates = np.zeros(n + m)
+    for q in range(n):
+        column_scale[q] = _round_to_power_of_2(1.0 / cost[q])
+        rates[q] = cost[q] * column_scale[q]
+
+    row_scale = np.empty(m)
+    lower = np.zeros(n + m)
+    transposed = np.empty((n, m))
+    for p in range(m):
+        largest = -np.inf
+        for q in range(n):
+            largest = max(matrix[p, q] * column_scale[q], largest)
+        row_scale[p] = _round_to_power_of_2(1.0 / largest)
+        lower[n + p] = need[p] * row_scale[p]
+        for q in range(n):
+            matrix[p, q] = transposed[q, p] = matrix[p, q] * row_scale[p] * column_scale[q]
+    unit = _round_to_power_of_2(lower.max())
+
     work = new_work(m, n)
-    age = np.array([-1, 0])
-    if solve_in_work(scaled, np.ascontiguousarray(scaled.T), lower / unit, rates, age, work) == simplex.FAILED:
-        return None
-    return work.c * column_scale * unit, work.y * row_scale
+    status = solve_in_work(matrix, transposed, lower / unit, rates, np.array([-1, 0]), work)
+    return status != FAILED, work.c * column_scale * unit, work.y * row_scale
+
+
+@inline
+def _round_to_power_of_2(x: float) -> float:
+    """Return `power_of_2` of one number, in a form that numba compiles."""
+    return math.ldexp(1.0, math.frexp(x)[1] - 1)
 
 
 def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray] | None:

@@ -42,7 +42,7 @@ from ..labels.alignment import align
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.capture import interpret_if
 from . import simplex, simplex_batch
-from .covering import balance, power_of_2, solve_highs, solve_rationally, solve_simplex, solve_sparse
+from .covering import MAX_DENSE_ENTRIES, balance, power_of_2, solve_highs, solve_rationally, solve_simplex, solve_sparse
 from .small_basis import WORK_ROWS, new_bases, solve_by_bases
 from .sparse_products import compress_rows
 
@@ -52,7 +52,6 @@ Kind = Literal["lp", "graves_lai"]
 Solver = Literal["none", "simplex", "highs", "rational"]
 
 _MAX_SD_RATIO = 1e100  # largest ratio of two standard deviations whose squares stay well inside a double
-_MAX_DENSE_ENTRIES = 256**2  # for our simplex; a larger program goes to HiGHS, as a sparse matrix
 _SMALL_BASIS_RANGE = 1e12  # largest ratio of precisions for `small_basis`; noiseless observations exceed it
 
 
@@ -143,7 +142,7 @@ def graph_bound(means: ArrayLike, graphs: Sequence[FeedbackGraph], kind: Kind = 
 
     gap_unit = power_of_2(gap.max())
     gap /= gap_unit
-    program = _AllocationProgram(edges, gap, free, max_dense_entries=_MAX_DENSE_ENTRIES)
+    program = _AllocationProgram(edges, gap, free, max_dense_entries=MAX_DENSE_ENTRIES)
     if not program.rows.size:
         return InformationBound(0.0, zeros, zeros, (), kind, "free", "none")
     c, y = program.solve(exact=kind == "graves_lai")

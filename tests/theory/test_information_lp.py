@@ -349,7 +349,7 @@ def test_simplex_failure_falls_back_to_highs_and_is_counted(monkeypatch):
 
 @pytest.mark.parametrize("name", ["E1b", "E5b", "E10"])
 def test_sparse_solver_gives_the_known_allocation_and_dual(name, monkeypatch):
-    monkeypatch.setattr("bandits.theory.information_lp._MAX_DENSE_ENTRIES", 0)
+    monkeypatch.setattr("bandits.theory.information_lp.MAX_DENSE_ENTRIES", 0)
     sigma, means, kind, _, allocation, dual = WORKED[name]
 
     bound = lower_bound(means, sigma, kind)

@@ -33,6 +33,7 @@ _LINEAR_ALGEBRA = """
     pinvh qr slogdet solve solve_triangular sqrtm svd svdvals toeplitz trace vector_norm
 """
 _FUNCTIONS = {
+    "bandits.theory.allocation": "solve_allocation",
     "numpy": _NUMPY,
     "numpy.linalg": _LINEAR_ALGEBRA,
     "scipy.linalg": _LINEAR_ALGEBRA,

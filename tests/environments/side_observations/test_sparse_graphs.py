@@ -241,7 +241,7 @@ def test_large_weighted_graph_is_stored_as_edges(kind):
 def test_sparse_and_dense_linear_programs_agree(monkeypatch, self_loops):
     world = build(graph="random", n_arms=40, density=0.2, sigma=[0.5, 2], self_loops=self_loops)
     dense = lower_bound(world.means, world.sigma, "graves_lai")
-    monkeypatch.setattr("bandits.theory.information_lp._MAX_DENSE_ENTRIES", 0)
+    monkeypatch.setattr("bandits.theory.information_lp.MAX_DENSE_ENTRIES", 0)
 
     sparse = lower_bound(world.means, world.problem.feedback_graph, "graves_lai")
 
