@@ -16,6 +16,7 @@ import numpy as np
 from numba.core.compiler_lock import global_compiler_lock
 from numba.core.registry import cpu_target
 
+from ...fast_paths import is_built_in
 from ...problem import Problem
 from .callback import BUILT_INS, perform
 from .cases import by_cases
@@ -30,7 +31,7 @@ from .rewriter import DISPLAYS, INNER_CONTAINERS, name_variable
 from .rules.containers import fit
 from .source import find_definition
 from .statements import rewrite_function
-from .subset import OPERATIONS, UNEXPECTED_NONE, apply, describe_unlisted, unwrap
+from .subset import OPERATIONS, REMEDIES, UNEXPECTED_NONE, apply, describe_unlisted, unwrap
 from .terms import NOTHING, Term, as_term, call_by_address, is_constant, make_dispatcher, stop
 from .unions import UnionPipeline
 
@@ -336,23 +337,27 @@ class ClassCompiler:
             function in OPERATIONS or function in BUILT_INS or is_pure_function(function)
         ):
             return perform(function, *arguments, **keywords)
-        if not isinstance(function, FunctionType) or _is_from_library(function):
+        is_known_obstacle = is_built_in(function) and function.__name__ in REMEDIES  # an attempt would take seconds
+        if not isinstance(function, FunctionType) or _is_from_library(function) or is_known_obstacle:
             name = getattr(function, "__name__", type(function).__name__)
             raise NotCompilable(describe_unlisted(getattr(function, "__qualname__", name)))
 
-        bound = _bind_arguments(function, arguments, keywords)
-        for name, argument in bound.items():
-            variable = name_variable(function.__code__, name)
-            self.flows.add(variable, argument.list_sources())
-            if argument.is_new:
-                bound[name] = self.widen_variable(variable, argument)
-        operands = [scope, *bound.values()]
-        key = (function, *(operand.kind for operand in operands))
-        if key not in self._functions:
-            self._functions[key] = NotCompilable("recursion is not compiled: write a loop")
-            self._functions[key] = self._compile(function, key[1:])
-        if isinstance(compiled := self._functions[key], NotCompilable):
-            raise compiled
+        with self.operations.enter_function(function) as engine_call:
+            bound = _bind_arguments(function, arguments, keywords)
+            for name, argument in bound.items():
+                variable = name_variable(function.__code__, name)
+                self.flows.add(variable, argument.list_sources())
+                if argument.is_new:
+                    bound[name] = self.widen_variable(variable, argument)
+
+            operands = [scope, *bound.values()]
+            kinds = tuple(operand.kind for operand in operands)
+            key = (function, kinds, str(engine_call))  # each call of the engine stops at its own line
+            if key not in self._functions:
+                self._functions[key] = NotCompilable("recursion is not compiled: write a loop")
+                self._functions[key] = self._compile(function, kinds)
+            if isinstance(compiled := self._functions[key], NotCompilable):
+                raise compiled
         return call_by_address(compiled, operands)
 
     def _read_global_generator(self, generator: object, scope: Term) -> Term:

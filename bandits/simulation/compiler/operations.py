@@ -2,22 +2,27 @@
 
 An *obstacle* is an operation outside the subset. It becomes a stop, and the rest of its function is compiled. So a
 branch that never runs, such as ``if self.verbose: log(...)``, does no harm, and one compilation finds all obstacles.
+
+The user cannot edit a function of the engine. So all operations in such a function stand at the line of the user's
+call, and their obstacles have one text.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import numpy as np
 from numba import types
 from numba.core.errors import NumbaError
 
+from ...fast_paths import is_built_in
 from .kinds import INT, NUMBERS
 from .memory import store
 from .refusal import Location, NeedsWiderKind, NotCompilable
-from .subset import LISTED_ON
+from .subset import LISTED_ON, describe_unlisted
 from .terms import Term, as_address, call, in_order, make_intrinsic, stop
 
 _log = logging.getLogger(__name__)
@@ -32,6 +37,8 @@ class Operations:
         self._locations: list[Location | None] = [None]
         self._refusals: dict[int, NotCompilable] = {}
         self._running = np.array([_OUTSIDE])  # compiled code writes the number of each operation here
+        self._line: Location | None = None  # of the operation that is being compiled
+        self._engine_call: NotCompilable | None = None  # the obstacle of the call whose function is being compiled
 
     def __len__(self) -> int:
         return len(self._locations)
@@ -47,24 +54,50 @@ class Operations:
             widen: Called if the operation needs a wider container. numba then fails, and the compiler starts again.
         """
         number = len(self._locations)
+        engine_call = self._engine_call
+        if engine_call is not None:
+            location = engine_call.location or location
         self._locations.append(location)
 
         def try_rule(*operands: Term) -> Term | None:
             self._refusals.pop(number, None)
+            outer_line, self._line = self._line, location
             try:
                 return in_order(self._mark(number), _require_wide_number(rule(*operands)))
             except NeedsWiderKind as request:
                 widen(request)
-                self._refusals[number] = request.locate(location)
+                self._refusals[number] = engine_call or request.locate(location)
                 return None
             except NotCompilable as refusal:
                 self._refusals[number] = refusal.locate(location)
             except NumbaError:
                 _log.debug("numba refuses an operation at %s", location, exc_info=True)
                 self._refusals[number] = NotCompilable(f"these types are not compiled: use what {LISTED_ON}", location)
+            finally:
+                self._line = outer_line
+
+            if engine_call is not None:
+                self._refusals[number] = engine_call
             return in_order(self._mark(number), stop("an obstacle"))
 
         return make_intrinsic(try_rule)
+
+    @contextmanager
+    def enter_function(self, function: Any) -> Iterator[NotCompilable | None]:
+        """Return a context for compiling a function. Inside a user's call of the engine, yield that call's obstacle."""
+        outer = self._engine_call
+        if not is_built_in(function) or self._line is None:
+            self._engine_call = None
+        elif outer is None:
+            self._engine_call = NotCompilable(describe_unlisted(function.__name__), self._line)
+        try:
+            yield self._engine_call
+        except NotCompilable:
+            if self._engine_call is None:
+                raise
+            raise self._engine_call from None
+        finally:
+            self._engine_call = outer
 
     def leave(self) -> Term:
         """Return the term that marks the end of a call by the engine."""

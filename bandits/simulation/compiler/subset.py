@@ -19,13 +19,15 @@ R = TypeVar("R", bound=Callable[..., Term | None])
 
 LISTED_ON = 'the page "Compiled classes" lists'
 UNEXPECTED_NONE = "None: give the variable a value of its type from the start"
-_REMEDIES = {
+REMEDIES = {
     "hasattr": "set the attribute to None in the constructor, and test for None",
     "set": "use an array of bool",
     "map": "use a list comprehension",
     "filter": "use a list comprehension",
     "float32": "compute with float64, or leave out compiled=True",
     "default_rng": "create the generator in the constructor",
+    "lower_bound": "if the program is linear, state it with bandits.solve_allocation",
+    "linprog": "state a covering program with bandits.solve_allocation",
 }
 
 
@@ -129,7 +131,7 @@ def name_operation(operation: object) -> str:
 
 def describe_unlisted(name: str) -> str:
     """Return the reason for a function or method that is not in the table."""
-    remedy = _REMEDIES.get(name.rpartition(".")[2], f"move it to the constructor, or use what {LISTED_ON}")
+    remedy = REMEDIES.get(name.rpartition(".")[2], f"move it to the constructor, or use what {LISTED_ON}")
     return f"{name} is not compiled: {remedy}"
 
 
