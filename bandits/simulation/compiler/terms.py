@@ -25,6 +25,7 @@ from ...numerics.compiled import Compiled
 from ...numerics.entry_code import emit_call
 from .kinds import BOOL, INT, MAX_WHOLE, NONE, NUMBERS, TEXT, UNKNOWN, Kind, Tagged, get_family, normalise, number_text
 from .origins import ANY_ORIGIN, Origin, Sources, find_origin
+from .reference_counts import SerialPipeline
 from .refusal import NotCompilable
 
 Code: TypeAlias = Any  # a value or a builder of llvmlite, or numba's context
@@ -162,15 +163,17 @@ def call_numba(function: Callable[..., Any], *arguments: object) -> Term:
 
 @cache
 def _wrap_function(function: Callable[..., Any]) -> Any:
-    def call_function(arguments: tuple[Any, ...]) -> Any:
+    def call_unpacked(arguments: tuple[Any, ...]) -> Any:
         return function(*arguments)
 
-    return make_dispatcher(call_function)
+    return make_dispatcher(call_unpacked)
 
 
 def make_dispatcher(function: Callable[..., Any]) -> Any:
     """Return numba's dispatcher for a function that is only called by its address."""
-    return Compiled(function, forceinline=False, _nrt=True).for_addresses
+    dispatcher = Compiled(function, forceinline=False, _nrt=True).for_addresses
+    dispatcher._compiler.pipeline_class = SerialPipeline
+    return dispatcher
 
 
 def is_constant(value: object) -> bool:

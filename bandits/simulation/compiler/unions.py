@@ -16,7 +16,6 @@ from numba.core.imputils import RefType, iternext_impl
 from numba.core.typing import Context
 from numba.extending import intrinsic, lower_builtin, lower_cast, type_callable
 
-from ...numerics.pipeline import AddressPipeline
 from .kinds import (
     BOOL,
     FLOAT,
@@ -33,12 +32,13 @@ from .kinds import (
     normalise,
     walk_kinds,
 )
+from .reference_counts import SerialPipeline
 from .terms import Code
 
 _MEMBER_CLASSES = (types.Boolean, types.Number, types.Array, types.List, types.BaseTuple, Tagged)
 
 
-class UnionPipeline(AddressPipeline):
+class UnionPipeline(SerialPipeline):
     """Compiles a user's function with `_UnionContext`.
 
     Args:
