@@ -34,10 +34,10 @@ from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.network import Messages
 from bandits.network.edges import edges_to_peers
+from bandits.network.peers import form_peer_groups
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
 
-from ._peers import form_peer_groups
 from ._population import require_field
 from .chawla_context_unaware import ChawlaContextUnaware
 

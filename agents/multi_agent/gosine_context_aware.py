@@ -32,13 +32,13 @@ from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.network import Messages
 from bandits.network.edges import Edges, edges_to_peers
+from bandits.network.peers import form_peer_groups
 from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
 
 from ._gossip import GosineBase
-from ._peers import form_peer_groups
 from ._population import require_field
 
 __all__ = ["GosineContextAware"]

@@ -121,6 +121,7 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     **_from("simulation.wrappers", "simulation.plain", external_agent="agent", external_optimiser="optimiser"),
     **_from("simulation", "simulation.wrappers", places="slate", shuffled="shuffled_arms"),
     **_into_folders("agents.contextual", _CONTEXTUAL_HELPERS),
+    **_from("agents.multi_agent", "network", _peers="peers"),
     **_from("agents.stochastic", "agents", _SHARED_BY_AGENTS),
     **_into_folders("environments.contextual", _CONTEXTUAL_DATA),
     **_into_folders("io.tables", _FILE_FORMATS),

@@ -3,21 +3,25 @@
 Load this file with --plugin or bandits.load_plugin, and play the agent `plain_lp_tracking`.
 
 Playing arm i shows a Gaussian sample of each arm j whose noise level sigma[i, j] is finite. The Graves-Lai program of
-the lower bound allocates plays per unit of log t. If the best arm observes itself, the program is linear.
+the lower bound allocates plays per unit of log t. If the best arm observes itself, the program is linear (an LP):
 
-Differences from the built-in agent: ties are broken by other random numbers, and step 0 can choose other arms. With the
-same ties and the same step 0, a test finds the same arms.
+    minimise sum_i c[i] gap[i],  subject to  sum_i c[i] / sigma[i, j]^2 >= 2 / gap[j]^2  for all suboptimal j.
+
+Differences from the built-in agent: ties are broken by other random numbers, and step 0 can choose other arms. A test
+checks that, with the same ties and the same step 0, this class plays the same arms as the built-in agent.
 
 Provenance: the algorithm and its proof, docs/results/lp-tracking-proof.md, are this project's own and not reviewed.
 """
 
+from math import log, sqrt
+
 import numpy as np
 
-from bandits import register_agent
+from bandits import register_agent, solve_allocation
 from bandits.theory.information_lp import lower_bound
 
 
-@register_agent("plain_lp_tracking", source="this project")
+@register_agent("plain_lp_tracking", source="this project", compiled=True)
 class PlainLPTracking:
     """Exploit if a likelihood-ratio test accepts the leader; else force exploration, or track the LP's solution."""
 
@@ -39,18 +43,17 @@ class PlainLPTracking:
 
     def select_arm(self, t):
         # 0. Observe every arm once, by a greedy set cover.
-        if not self.information.all():
+        if not all(self.information):
             gain = (self.precision / self.best_precision) @ (self.information == 0)
             return max(self.arms, key=lambda i: gain[i])
 
         mean = self.weighted_sum / self.information
         leader = mean.argmax()
         gap = mean[leader] - mean
-        level = np.log(t) + self.c * np.log(max(np.log(t), 1))
+        level = log(t) + self.c * log(max(log(t), 1))
 
         # 1. Exploit if a likelihood-ratio test separates the leader from every other arm.
-        log_ratio = gap**2 / (2 * (1 / self.information + 1 / self.information[leader]))
-        rivals = [j for j in self.arms if j != leader and log_ratio[j] < level]
+        rivals = [j for j in self.arms if j != leader and gap[j] ** 2 / (2 * self.compute_variance(leader, j)) < level]
         if not rivals:
             return leader
         self.n_explored += 1
@@ -62,9 +65,14 @@ class PlainLPTracking:
             return self.find_best_observer(least_known)
 
         # 3a. Solve the program at the estimated means.
-        allocation = lower_bound(mean, self.sigma, kind="graves_lai").allocation.copy()
+        if self.precision[leader, leader] > 0:
+            need = 2 / np.where(gap > 0, gap, np.inf) ** 2
+            allocation = solve_allocation(gap, self.precision, need)
+        else:  # the program is not linear, and the class then plays in Python
+            allocation = lower_bound(mean, self.sigma, kind="graves_lai").allocation.copy()
 
-        # 3b. The program counts on the leader's observations. Where these are faint, pay for a better observer.
+        # 3b. The LP treats the leader's observations as free. If they are very noisy for arm j, also play the arm that
+        #     observes j best.
         for rival in rivals:
             j = rival if self.information[rival] < self.information[leader] else leader
             if 0 < self.precision[leader, j] < self.best_precision[j] / level**2:
@@ -73,8 +81,12 @@ class PlainLPTracking:
 
         # 3c. Play an arm that is behind its allocation, or the leader.
         candidates = [leader] if self.precision[leader].any() else []
-        candidates += [i for i in self.arms if self.pulls[i] < allocation[i] * (level + 1 / np.sqrt(t))]
+        candidates += [i for i in self.arms if self.pulls[i] < allocation[i] * (level + 1 / sqrt(t))]
         return min(candidates, key=lambda i: self.pulls[i])
+
+    def compute_variance(self, i, j):
+        """Return the variance of the estimated gap between two arms."""
+        return 1 / self.information[i] + 1 / self.information[j]
 
     def find_best_observer(self, j):
         return min(self.arms, key=lambda i: self.sigma[i, j])

@@ -53,8 +53,8 @@ def _pack_field(field: Any, arm_bits: int, false_arm: int) -> tuple[Callable[[],
     numbers = np.array(field)
     if numbers.dtype.kind not in "biuf":
         raise TypeError(
-            f"send() returned a message with {field!r:.60}, expected a number, an array of numbers, or a tuple of "
-            "these, whose bits can be counted"
+            f"a message with {field!r:.60}, expected a number, an array of numbers, or a tuple of these, whose bits "
+            "can be counted"
         )
     if isinstance(field, bool | np.generic):
         return lambda: field, count_bits(numbers)

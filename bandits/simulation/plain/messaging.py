@@ -51,11 +51,11 @@ def read_messaging(learner: Any) -> Messaging:
     server_class = getattr(learner, "server", None)
     if isinstance(server_class, type) and can_send(server_class):
         server = Server(server_class, tuple(p.name for p in list_parameters(server_class)))
-        _check_order(server_class)
+        _check_methods(server_class)
 
     sends = can_send(learner)
     if sends:
-        _check_order(learner)
+        _check_methods(learner)
     return Messaging(sends, server is not None or (sends and can_return_value(learner.send)), server)
 
 
@@ -89,9 +89,13 @@ def _list_code(member: object) -> list[FunctionType]:
     return list_class_functions(member) if isinstance(member, type) else list(list_functions(member))
 
 
-def _check_order(cls: type) -> None:
+def _check_methods(cls: type) -> None:
     for name, order in SIGNATURES.items():
-        function = find_method(cls, name)
-        pairs = zip(list_positional_names(function), order, strict=False)
-        if any(actual in order and actual != expected for actual, expected in pairs):
-            raise BadParameter(f"{format_signature(function)} is called by position: write {name}({', '.join(order)})")
+        check_order(find_method(cls, name), name, order)
+
+
+def check_order(function: Any, name: str, order: tuple[str, ...]) -> None:
+    """Refuse a method for messages whose parameters have the expected names in another order."""
+    pairs = zip(list_positional_names(function), order, strict=False)
+    if any(actual in order and actual != expected for actual, expected in pairs):
+        raise BadParameter(f"{format_signature(function)} is called by position: write {name}({', '.join(order)})")

@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, replace
 from functools import cache, cached_property, partial
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import numpy as np
 import pytest
 from plain_forms import import_plain_form
 
-from bandits import Problem, Streams, agent, environment, simulate
+from bandits import Problem, Streams, agent, environment, simulate, solve_allocation
 from bandits.errors import BadParameter
 from bandits.experiments import WORKED_INSTANCES as INSTANCES
 from bandits.simulation.delays.agent import DelayedAgent
@@ -101,11 +101,12 @@ def choose_by_plain_form(name, state, t, **parameters):
     plain.weighted_sum = state.mean * state.information
     plain.n_explored = state.n_explored
 
-    with patch.object(import_plain_form(name), "lower_bound", wraps=lower_bound) as solver:
+    solvers = {"lower_bound": Mock(wraps=lower_bound), "solve_allocation": Mock(wraps=solve_allocation)}
+    with patch.multiple(import_plain_form(name), create=True, **solvers):
         arm = plain.select_arm(t)
     if plain.n_explored == state.n_explored:
         return "exploit", arm
-    return "track" if solver.called else "force", arm
+    return "track" if any(solver.called for solver in solvers.values()) else "force", arm
 
 
 def choose_by_ossb(state, t, epsilon=0.01, gamma=0.0):

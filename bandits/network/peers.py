@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from bandits import checks
-from bandits.network import Design, Network
-from bandits.network.edges import edges_to_peers
-from bandits.protocol import IntArray
+from .. import checks
+from ..numerics.arrays import IntArray
+from .design import Design
+from .edges import edges_to_peers
+from .network import Network
 
 
 def form_peer_groups(design: Design, network: Network, r: int) -> tuple[IntArray, list[str]]:
