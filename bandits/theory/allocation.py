@@ -35,8 +35,6 @@ def solve_allocation(cost: ArrayLike, information: ArrayLike, need: ArrayLike) -
             constraint.
 
     Example:
-        The third arm costs most, but observes both other arms.
-
         >>> from bandits import solve_allocation
         >>> solve_allocation([0.2, 0.2, 0.3], [[1, 0], [0, 1], [1, 1]], [50, 80]).tolist()
         [0.0, 30.0, 50.0]

@@ -19,7 +19,7 @@ from information_programs import (
 )
 from scipy.optimize import linprog
 
-from bandits.theory import covering, simplex
+from bandits.theory import covering
 from bandits.theory.information_lp import lower_bound, precisions
 
 
@@ -335,7 +335,7 @@ def test_unknown_kind_is_rejected():
 
 
 def test_simplex_failure_falls_back_to_highs_and_is_counted(monkeypatch):
-    monkeypatch.setattr(simplex, "solve_in_work", lambda *arguments: simplex.FAILED)
+    monkeypatch.setattr("bandits.theory.information_lp.solve_simplex", lambda *arguments: None)
 
     for name in ("E5b", "E10", "E11", "E11 exact"):
         sigma, means, kind, value, allocation, _ = WORKED[name]
@@ -360,7 +360,7 @@ def test_sparse_solver_gives_the_known_allocation_and_dual(name, monkeypatch):
 
 
 def test_highs_failure_falls_back_to_rational_arithmetic(monkeypatch):
-    monkeypatch.setattr(simplex, "solve_in_work", lambda *arguments: simplex.FAILED)
+    monkeypatch.setattr("bandits.theory.information_lp.solve_simplex", lambda *arguments: None)
     monkeypatch.setattr(covering, "_TOLERANCE", -1.0)
 
     for name in ("E1", "E5b", "E10", "E11", "E9"):

@@ -12,6 +12,7 @@ import pytest
 from compiled_plays import COINS, LATE, Drift, Rotation, compare_with_python, play, tabulate
 from numba.core.runtime import _nrt_python
 from pandas.testing import assert_frame_equal
+from plain_forms import import_plain_form
 from published_styles import Glimpses, ReadsGlimpses
 
 from bandits import (
@@ -430,6 +431,7 @@ def test_options_of_a_run_keep_the_log_of_python(options):
         (COINS, published_styles.SlidingWindow),
         (COINS, published_styles.Softmax),
         (environment("collaborative", **TEAM, network="server", message_delay=2), Client),
+        (environment("collaborative", **TEAM, message_delay=2), import_plain_form("chawla_context_aware").Agent),
     ],
 )
 def test_batch_frees_all_allocated_memory(arms, cls, count_live_blocks):
