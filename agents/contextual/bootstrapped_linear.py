@@ -45,7 +45,8 @@ class BootstrappedLinear(OraclePolicy):
     """Bootstrap Thompson sampling (bagging): greedy on one of J ridge regressions or scikit-learn oracles.
 
     The defaults are neither tuned nor those of a proof. The default prior is as wide as a parameter may be, and
-    explores much where there are many features: `lin_ts_auto` has nothing to tune.
+    explores much where there are many features. There, try ``prior_sd=0.1``, which about halves the errors on the
+    digits, or `lin_ts_auto`, which has nothing to tune.
 
     Args:
         replicates: J, the number of regressions.

@@ -11,9 +11,17 @@ scale. With features for each arm, they are 50 units, 2 passes, a rate of 0.1, a
 With a shared context, the rate falls as 1 / n once there are n > 2 K (d + 1) observations, down to a tenth. This rule
 is this project's own: with noisy rewards, steps of a constant large size would keep fitting the noise.
 
-The defaults are not the best everywhere. On long runs with few features, a tuned `neural_ucb` can have less regret.
-With little noise, the agents are nearly greedy, and can miss rare large rewards, as on the `wheel`: then tune
-``scale``, from about a tenth of the largest reward.
+Two more rules are this project's own (`_networks/standardised.py`). The network sees standardised features and rewards,
+so their units do not matter. And some plays are forced, because small weights give an untried arm almost no width.
+Play is uniform until 20 rewards have arrived. Then, if each arm has a model, a round draws an arm uniformly, and plays
+that arm if it has fewer than sqrt(n / K) observations.
+
+Neither rule applies if the problem declares both ``reward_range=(0, 1)`` and a ``feature_norm``, as `classification`
+does. There the features should be standardised already, and the agents can abandon arms if several arms pay.
+
+A tuned `neural_ucb` often has less regret, so run both forms, each with a tuned ``scale``, beside `linucb_auto`. With
+little noise, the agents are slow to find rare large rewards, as on the `wheel`: there, try a ``scale`` of about a tenth
+of the largest reward.
 
 Differences from [3] and [4]: the steps are normalised, training is rarer, the output weights are regressed, each block
 has its own biases, and the widths are larger. docs/examples/neural_ucb_recipe.py follows the training of [3].
@@ -35,7 +43,8 @@ from bandits.protocol import FloatArray, Problem
 
 from .._requirements import require_context
 from ._networks.network import draw_initial_network
-from ._networks.trained import get_feature_length
+from ._networks.standardised import StandardisedNetwork
+from ._networks.trained import TrainedNetwork
 from .neural_ucb import NeuralThompson, NeuralUCB, make_prior_variance
 
 __all__ = ["NeuralThompsonAuto", "NeuralUCBAuto"]
@@ -55,16 +64,19 @@ _SHARED_CONTEXT = _Defaults(blocks=True, units=24, passes=6, rate=0.5, noise_sha
 _ARM_FEATURES = _Defaults(blocks=False, units=50, passes=2, rate=0.1, noise_share=1.0)
 
 
-@register_agent("neural_ucb_auto", source="Zhou, Li and Gu (2020), Alg. 1, with the diagonal of Z and their network")
+@register_agent(
+    "neural_ucb_auto", source="Zhou, Li and Gu (2020), Alg. 1, with the diagonal of Z and their network", version=2
+)
 class NeuralUCBAuto(NeuralUCB):
-    """NeuralUCB as a baseline for papers: the released code's network, and defaults for each kind of context.
+    """NeuralUCB with the released code's network, this project's training, and defaults for each kind of context.
 
     Args:
         scale: Factor on the width: smaller values explore less. Default: the noise level, or a fifth of it with a
             shared context. Set it if the noise level is 0.
         blocks: Give each arm its own hidden weights, which takes K times their memory. No effect if all arms share one
             model: see ``disjoint``. Default: only with a shared context.
-        initial_size: Size of the hidden units before training, for features of the largest norm.
+        initial_size: Size of the hidden units before training, for standardised features, or else for features of
+            the largest norm.
         units: Number of hidden units. Default: 24 with a shared context, else 50.
         passes: Number of epochs over the observations in each training. Default: 6 with a shared context, else 2.
         rate: Normalised learning rate: the share of the error that one training step removes. Default: 0.5 with a
@@ -96,7 +108,7 @@ class NeuralUCBAuto(NeuralUCB):
 
         d = context.n_features + 1
         n_blocks, n_outputs = (self._n_models, 1) if blocks else (1, self._n_models)
-        length = get_feature_length(context) / initial_size
+        length = self.trained.get_input_length() / initial_size
         self.trained.network = draw_initial_network(n_blocks * d, length, n_outputs, units, streams.agent)
         self.variance = make_prior_variance(self.trained.network)
         if not context.per_arm:
@@ -104,12 +116,18 @@ class NeuralUCBAuto(NeuralUCB):
 
         self._width_factor = defaults.noise_share if scale is None else 1.0
 
+    def _choose_network_class(self, problem: Problem) -> type[TrainedNetwork]:
+        has_usual_units = problem.reward_range == (0.0, 1.0) and require_context(problem).feature_norm is not None
+        return TrainedNetwork if has_usual_units else StandardisedNetwork
+
     def score(self, t: int, mean: FloatArray, width: FloatArray) -> FloatArray:
         return super().score(t, mean, self._width_factor * width)
 
 
 @register_agent(
-    "neural_thompson_auto", source="Zhang, Zhou, Li and Gu (2021), Alg. 1, with the diagonal of Z and their network"
+    "neural_thompson_auto",
+    source="Zhang, Zhou, Li and Gu (2021), Alg. 1, with the diagonal of Z and their network",
+    version=2,
 )
 class NeuralThompsonAuto(NeuralUCBAuto, NeuralThompson):
-    """NeuralTS as a baseline for papers: the released code's network, and defaults for each kind of context."""
+    """NeuralTS with the released code's network, this project's training, and defaults for each kind of context."""

@@ -40,7 +40,8 @@ class NeuralLinear(NeuralPolicy):
     """NeuralLinear: linear Thompson sampling on the last hidden layer of a neural network.
 
     Args:
-        scale: Noise level, as in ``lin_ts``: smaller values explore less.
+        scale: Noise level, as in ``lin_ts``: smaller values explore less. The scale is also the width of the prior, so
+            raise the scale where rewards are far above the noise: on the `wheel`, try ``scale=4``.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, **shared: Any) -> None:

@@ -18,9 +18,8 @@ features goes with all arms, every arm has output weights of its own, and all sh
 a block of its own in a vector that is K times as long. The regret bounds of [1] and [2], for very wide networks and the
 full Z, do not hold for these simplifications. The width of [1] has no factor ``ridge``, which is 1 by default.
 
-On images and non-linear rewards, both agents are weaker than the published baselines, even with a tuned scale. The
-causes are the shared hidden units, large first weights, and little training. `neural_ucb_auto` and
-`neural_thompson_auto` remove these causes.
+On images, both agents are weaker than `neural_ucb_auto` and `neural_thompson_auto`, even with a tuned scale. The causes
+are the shared hidden units, large first weights, and little training. On other problems, the tuned agents often win.
 
 References:
     [1] Zhou, Li and Gu, "Neural Contextual Bandits with UCB-based Exploration", ICML 2020, Algorithm 1.
@@ -51,8 +50,8 @@ __all__ = ["NeuralThompson", "NeuralUCB"]
 class NeuralUCB(NeuralPolicy):
     """NeuralUCB: neural contextual bandits, with confidence widths from the network's gradient.
 
-    As a baseline, use `neural_ucb_auto`. In 1,000 rounds on digits, this agent makes about 485 errors when tuned, and a
-    reimplementation of the NeuralUCB in EE-Net's code makes 328.
+    The training is this project's own. As baselines, run this agent and `neural_ucb_auto`, each with a tuned ``scale``,
+    beside `linucb_auto`.
 
     Args:
         scale: Factor on the width: smaller values explore less. Default: the noise level, as in `lin_ts`. Set it if
@@ -77,8 +76,15 @@ class NeuralUCB(NeuralPolicy):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = self.trained.with_constant(as_arm_features(context))
-        mean, squared_width = predict(self.trained.network, self.variance, self._x, self._problem.n_arms)
-        return self.largest_number(t, self.score(t, mean * self.trained.unit, self.scale * np.sqrt(squared_width)))
+        mean, squared_width = self._predict_arms(self._x)
+        scores = self.score(t, mean, self.scale * np.sqrt(squared_width))
+        return self.largest_number(t, self.trained.force_exploration(t, scores, self._stream))
+
+    def _predict_arms(self, x: FloatArray) -> tuple[FloatArray, FloatArray]:
+        """Return every arm's mean reward and squared width, (K, B), for features with the constant."""
+        trained = self.trained
+        mean, squared_width = predict(trained.network, self.variance, trained.compute_inputs(x), self._problem.n_arms)
+        return mean * trained.unit + trained.offset, squared_width
 
     def score(self, t: int, mean: FloatArray, width: FloatArray) -> FloatArray:
         """Return the score of every arm, (K, B), from its prediction and its confidence width."""
@@ -92,7 +98,8 @@ class NeuralUCB(NeuralPolicy):
 
         x, model = self._observation(action)
         narrow_variance = narrow_block if self.variance.has_blocks(x) else narrow
-        narrow_variance(self.trained.network, self.variance, x, model, np.where(seen, 1.0 / self._ridge, 0.0))
+        inputs = self.trained.compute_inputs(x[:, None])[:, 0]
+        narrow_variance(self.trained.network, self.variance, inputs, model, np.where(seen, 1.0 / self._ridge, 0.0))
 
         for batch in self.trained.see(x, model, reward, seen):
             n_outputs = batch.network.outer.shape[1]
@@ -103,18 +110,17 @@ class NeuralUCB(NeuralPolicy):
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the network's mean reward of every arm, (K, B)."""
-        x = self.trained.with_constant(as_arm_features(context))
-        mean, _ = predict(self.trained.network, self.variance, x, self._problem.n_arms)
+        mean, _ = self._predict_arms(self.trained.with_constant(as_arm_features(context)))
         offset = 0.0 if self.noise is None else self.noise.first
-        return mean * self.trained.unit + offset
+        return mean + offset
 
 
 @register_agent("neural_thompson", source="Zhang, Zhou, Li and Gu (2021), Alg. 1, with the diagonal of Z")
 class NeuralThompson(NeuralUCB):
     """NeuralTS: neural Thompson sampling, with posterior variances from the network's gradient.
 
-    As a baseline, use `neural_thompson_auto`. In 1,000 rounds on digits, this agent makes about 500 errors when tuned,
-    and that agent about 300 with its defaults.
+    The training is this project's own. As baselines, run this agent and `neural_thompson_auto`, each with a tuned
+    ``scale``, beside `linucb_auto`.
     """
 
     def score(self, t: int, mean: FloatArray, width: FloatArray) -> FloatArray:

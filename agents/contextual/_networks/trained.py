@@ -14,7 +14,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.numerics.arrays import empty, full, zeros
-from bandits.numerics.streams import Streams
+from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
 
 from ..._policy import ScorePolicy, Tie
@@ -23,7 +23,7 @@ from .._regression.packed import take
 from .._regression.ridge import Ridge, check_ridge
 from .network import Network, activate_blocks, draw_initial_network
 
-_MIN_INTERVAL = 20  # fewest observations between two trainings
+MIN_INTERVAL = 20  # fewest observations between two trainings
 _LANES_PER_TRAINING = 32  # replications that are trained at once: the units of all their observations take memory
 _LEAST_RATE_SHARE = 0.1  # of the first rate, where the rate falls: the hidden units never stop learning
 
@@ -63,7 +63,10 @@ class TrainedNetwork:
     Attributes:
         network: The network, which predicts rewards in units of ``unit``.
         unit: A power of two for each lane, (B,), at least 1 and the largest reward so far.
+        offset: The reward that a prediction of 0 stands for.
     """
+
+    offset: float | FloatArray = 0.0
 
     def __init__(
         self, context: Context, n_models: int, streams: Streams, units: int, passes: int, rate: float, memory: int
@@ -73,11 +76,11 @@ class TrainedNetwork:
         checks.at_least("memory", memory, 1)
         checks.within("rate", rate, "(0, 2)", "it is the share of the error that one step removes")
 
-        length = get_feature_length(context)
-        self._one = length / math.sqrt(context.n_features)  # a constant feature, as large as the others
+        self._length = get_feature_length(context)
+        self._one = self._length / math.sqrt(context.n_features)  # a constant feature, as large as the others
         d = context.n_features + 1
         size = streams.size
-        self.network = draw_initial_network(d, length, n_models, units, streams.agent)
+        self.network = draw_initial_network(d, self._length, n_models, units, streams.agent)
         self.unit = np.ones(size)
         self._passes = passes
         self._rate = rate
@@ -87,7 +90,11 @@ class TrainedNetwork:
             np.zeros((d, memory, size)), np.zeros((memory, size), np.int64), np.zeros((memory, size))
         )  # fmt: skip  # not filled, so that memory is taken as it is needed
         self.count = zeros(size, np.int64)
-        self.next = full(size, _MIN_INTERVAL, np.int64)  # the count at which each lane is trained next
+        self.next = full(size, MIN_INTERVAL, np.int64)  # the count at which each lane is trained next
+
+    def get_input_length(self) -> float:
+        """Return the usual norm of the network's inputs, without the constant."""
+        return self._length
 
     def anneal_rate(self, count: int) -> None:
         """Let the rate fall as 1 / n from ``count`` observations on, down to a tenth."""
@@ -96,6 +103,14 @@ class TrainedNetwork:
     def with_constant(self, x: FloatArray) -> FloatArray:
         """Return the features (d, n, B) with a constant as the last one."""
         return np.concatenate([x, np.full((1, *x.shape[1:]), self._one)])
+
+    def compute_inputs(self, x: FloatArray) -> FloatArray:
+        """Return the network's inputs for features with the constant, (d, n, B)."""
+        return x
+
+    def force_exploration(self, t: int, scores: FloatArray, stream: Stream) -> FloatArray:
+        """Return the arms' scores (K, B), changed where the network needs other observations. This class needs none."""
+        return scores
 
     def see(self, x: FloatArray, model: IntArray, reward: FloatArray, seen: BoolArray) -> Iterator[TrainingBatch]:
         """Remember an observation where ``seen`` is true, and train the networks that are due.
@@ -119,11 +134,11 @@ class TrainedNetwork:
 
     def _train(self, lanes: IntArray, n: int) -> TrainingBatch:
         """Train the networks of replications that have n observations each."""
-        self.next[lanes] += max(_MIN_INTERVAL, n // 10)
+        self.next[lanes] += max(MIN_INTERVAL, n // 10)
         network = Network(*(np.take(table, lanes, axis=-1) for table in self.network))
         x, model, reward = (np.take(table[..., :n, :], lanes, axis=-1) for table in self.seen)
 
-        unit = np.maximum(self.unit[lanes], round_up_to_power_of_two(np.abs(reward).max(axis=0)))
+        unit = self._fit_scales(lanes, n, x, reward)
         network.outer[:] *= self.unit[lanes] / unit
         self.unit[lanes] = unit
 
@@ -133,6 +148,10 @@ class TrainedNetwork:
         for table, values in zip(self.network, network, strict=True):
             table[..., lanes] = values
         return TrainingBatch(lanes, network, x, model, reward)
+
+    def _fit_scales(self, lanes: IntArray, n: int, x: FloatArray, reward: FloatArray) -> FloatArray:
+        """Return the new unit of the lanes' rewards. A subclass may also convert x and the rewards, in place."""
+        return np.maximum(self.unit[lanes], round_up_to_power_of_two(np.abs(reward).max(axis=0)))
 
 
 class NeuralPolicy(ScorePolicy):
@@ -166,13 +185,17 @@ class NeuralPolicy(ScorePolicy):
         check_ridge(ridge)
         super().__init__(problem, streams, tie)
         context, self._n_models = resolve_models(problem, disjoint)
-        self.trained = TrainedNetwork(context, self._n_models, streams, units, passes, rate, memory)
+        network_class = self._choose_network_class(problem)
+        self.trained = network_class(context, self._n_models, streams, units, passes, rate, memory)
         self._ridge = ridge
 
         d = context.n_features + 1
         size = streams.size
         self._x = zeros((d, 1, size))
         self._chosen = zeros((d, size))
+
+    def _choose_network_class(self, problem: Problem) -> type[TrainedNetwork]:
+        return TrainedNetwork
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
