@@ -104,11 +104,11 @@ BY_AGENT: dict[str, Study] = split_names(
             "linear", "sa_lasso linucb_auto", 300, 10, {"features": "gaussian", "n_features": 50, "support": 3}
         ),
         "g_optimal net_elimination": Study("misspecified_linear", "g_optimal uniform"),
-        "hashed_ucb linucb_disjoint stacked_ucb neural_linear neural_thompson_auto neural_ucb_auto": Study(
-            "classification", "linucb_auto uniform", 200, 4
+        "hashed_ucb linucb_disjoint stacked_ucb neural_linear": Study("classification", "linucb_auto uniform", 200, 4),
+        "neural_thompson neural_thompson_auto": Study(
+            "classification", "neural_thompson neural_thompson_auto linucb_auto", 200, 4
         ),
-        "neural_thompson": Study("classification", "neural_thompson_auto", 200, 4),
-        "neural_ucb": Study("classification", "neural_ucb_auto", 200, 4),
+        "neural_ucb neural_ucb_auto": Study("classification", "neural_ucb neural_ucb_auto linucb_auto", 200, 4),
         "bayes_optimal": Study("bernoulli", "bayes_optimal thompson_beta", 20, 200, {"means": [0.6, 0.4]}),
         "conversion_ucb delayed_thompson delayed_ucb": replace(BY_FOLDER["stochastic"], parameters={"delay": 50}),
         "d_ucb discounted_thompson exp3_s glr_kl_ucb sw_ucb": BY_ENVIRONMENT["piecewise"],

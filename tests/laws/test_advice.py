@@ -63,6 +63,7 @@ BREACHES = {
     rules.EQUAL_PLAYS: list_named(Change(), "federated ring"),
     rules.UNIT_MEANS: list_named(OFFSET, "path"),
     rules.NO_OFFSET: list_treatments(OFFSET),
+    rules.ONE_PAYING_ARM: [partial(environment, "linear", n_arms=4, n_features=3, shared=True, link="logistic")],
     rules.DECLARED_SCALE: [
         *list_named(SMALL, "waiting times"),
         *list_contextual(partial(environment, OddNoise, is_declared=False)),

@@ -49,6 +49,9 @@ def test_table_names_only_registered_agents():
         (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "nor a noise level: use rb_sda"),
         (environment("bernoulli", means=[0.3, 0.7, 0.4], delay=200), "ids", "no reward arrives for 200 of 500"),
         (CLICKS, "gp_thompson", "ignores its features: use linucb_auto"),
+        (environment("wheel", delta=0.5), "neural_linear", "unless you tune scale"),
+        (environment("wheel"), "neural_ucb", "the noise level 0.01"),
+        (CLICKS.with_parameters(shared=True), "neural_ucb_auto", "first arm that pays: use linucb_auto"),
         (RARE, "ask_neighbours", "each played once"),
         (CHANNELS, "ucb1", "collide: use mc_top_m"),
         (CHANNELS, "structured_index", "collide: use mc_top_m"),  # only in some replications

@@ -82,7 +82,7 @@ def make_long_vectors(context, has_blocks):
 def test_actions_and_weights_match_the_dense_reference(name, problem, parameters, scale, passes, rate):
     is_shared = problem is SHARED
     has_blocks = is_shared or "blocks" in parameters
-    player = agent(name, ridge=RIDGE, **parameters).build(problem, Streams(1, SIZE))
+    player = agent(name, version=1, ridge=RIDGE, **parameters).build(problem, Streams(1, SIZE))
     inner, outer = player.trained.network
     references = [DenseReference(inner[..., b], outer[:, 0, b], passes, rate, is_shared) for b in range(SIZE)]
     draws = Streams(1, SIZE).agent
@@ -129,7 +129,7 @@ def test_network_follows_the_kind_of_context(problem, parameters, inner_shape, o
 def test_initial_size_is_the_root_mean_square_of_the_units(parameters, size):
     network = agent("neural_ucb_auto", **parameters).build(PER_ARM, Streams(1, 200)).trained.network
 
-    units = network.units(np.broadcast_to(np.array([1.2, 1.6, 0.0])[:, None, None], (3, 1, 200)).copy())
+    units = network.units(np.broadcast_to(np.array([0.6, 0.8, 0.0])[:, None, None], (3, 1, 200)).copy())
 
     assert np.sqrt((units**2).mean()) == pytest.approx(size, rel=0.05)
 
@@ -194,12 +194,13 @@ def list_advice(agents, problem=LINEAR):
 
 
 @pytest.mark.parametrize("name", ["neural_ucb", "neural_thompson"])
-def test_run_advises_the_new_name_once(name):
+def test_run_advises_both_forms_once(name):
     (advice,) = list_advice([agent(name, scale=0.1), agent(name, scale=0.2)])
 
     assert advice.startswith(f"{name} ")
-    assert advice.endswith(f"use {name}_auto")
-    assert list_advice([name, f"{name}_auto"]) == list_advice([f"{name}_auto"]) == []
+    assert advice.endswith("run both, each with a tuned scale, beside linucb_auto")
+    assert list_advice([f"{name}_auto"]) == [advice]
+    assert list_advice([name, f"{name}_auto"]) == []
 
 
 def test_advice_is_not_stored_and_stops_no_run(tmp_path):

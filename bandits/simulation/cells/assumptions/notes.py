@@ -1,6 +1,6 @@
 """The notes of a cell, in the form "assumes X, but Y" or "assumes X, but Y: remedy", and their warnings.
 
-Advice on a stronger form of a baseline is given here too. It concerns no instance, and so is not stored.
+Advice on the two forms of a neural baseline is given here too. It concerns no instance, and so is not stored.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from .facts import InstanceFacts
 from .rules import OWN_OBJECTIVE, Assumption
 from .table import ALL_LEARNERS, RANDOM_ORDER, TABLE, Row
 
-_STRONGER_FORMS = {"neural_ucb": "neural_ucb_auto", "neural_thompson": "neural_thompson_auto"}
+_BASELINE_FORMS = (("neural_ucb", "neural_ucb_auto"), ("neural_thompson", "neural_thompson_auto"))
 
 
 class Note(NamedTuple):
@@ -63,13 +63,16 @@ def warn_of_notes(notes: Sequence[Note]) -> None:
         warn_at_caller(f"{first.cell.label}{more} {first.text}", AssumptionWarning)
 
 
-def advise_stronger_forms(cells: Sequence[Cell]) -> None:
-    """Name the stronger form of each weak baseline, unless that form plays too."""
+def advise_both_forms(cells: Sequence[Cell]) -> None:
+    """Advise both forms of each neural baseline of which only one form plays."""
     agents = {id(cell.agent): cell.agent for cell in cells}.values()  # many cells share a spec
     names = {spec.name for agent in agents for spec in _walk_built_in_agents(agent)}
-    for weak, strong in _STRONGER_FORMS.items():
-        if weak in names and strong not in names:
-            advice = f"{weak} can have far more regret than the published baseline, even when tuned: use {strong}"
+    for plain, auto in _BASELINE_FORMS:
+        if (plain in names) != (auto in names):
+            advice = (
+                f"{plain} and {auto} have this project's training, not the paper's. {auto} is better on images, but a "
+                f"tuned {plain} often wins elsewhere: run both, each with a tuned scale, beside linucb_auto"
+            )
             with suppress(AdviceWarning):  # advice stops no run, even where warnings are errors
                 warn_at_caller(advice, AdviceWarning)
 

@@ -189,6 +189,8 @@ TABLE = (
     Row(rules.NO_OFFSET, f"{_KERNELS} dr_lasso thresholded_lasso"),
     Row(rules.NO_OFFSET, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
     Row(rules.NO_OFFSET, "epsilon_greedy_linear squarecb", "linucb_auto", _sets("oracle")),
+    Row(rules.WIDE_PRIOR, "neural_linear neural_ucb neural_thompson", None, _sets("scale")),
+    Row(rules.ONE_PAYING_ARM, "neural_ucb_auto neural_thompson_auto", "linucb_auto"),
     # the scale of the features and rewards
     Row(rules.NEW_FEATURES, _LASSO, "linucb_auto"),
     Row(rules.UNIT_VARIANCE, _LASSO, None, _sets("penalty")),
