@@ -4,7 +4,7 @@ The authors' recipe is that of github.com/uclaml/NeuralUCB, with the constants o
 NeuralUCB baseline of github.com/banyikun/EE-Net-ICLR-2022. Each recipe gets the digits as its program scales images:
 rows of length 1, or one mean and scale for all pixels. The figure and the output show EE-Net's recipe, and come from
 this reimplementation, not from the released program. Set `RECIPE = "authors"` for the authors' recipe, which takes
-several times as long. `neural_ucb_auto` is much faster than either, and is the baseline for all other studies.
+several times as long. `neural_ucb_auto` is much faster than either, but has this project's own training.
 
 Differences from the programs: 64-bit floats, other random numbers, and the weight decay of a training is applied at
 its end. The data are 8 x 8 digits, and no agent is tuned.
