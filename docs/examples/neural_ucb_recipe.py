@@ -7,7 +7,7 @@ this reimplementation, not from the released program. Set `RECIPE = "authors"` f
 several times as long. `neural_ucb_auto` is much faster than either, but has this project's own training.
 
 Differences from the programs: 64-bit floats, other random numbers, and the weight decay of a training is applied at
-its end. The data are 8 x 8 digits, and no agent is tuned.
+its end. The data are 8 x 8 digits, and only `neural_ucb` has a tuned scale.
 
     python neural_ucb_recipe.py
 """
@@ -171,6 +171,7 @@ def main():
     agents = [
         agent("released_neural_ucb", **CONSTANTS[RECIPE]).named(f"NeuralUCB, {RECIPE}"),
         agent("neural_ucb_auto"),
+        agent("neural_ucb", scale=0.01),
         agent("linucb_auto"),
     ]
 
