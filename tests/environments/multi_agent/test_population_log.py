@@ -136,7 +136,8 @@ def test_centralised_agent_is_excluded_from_message_comparisons():
     assert costs["regret"]["centralised_ucb"] < costs["regret"]["isolated_ucb"], "it would win if it sent 0 messages"
     assert costs["messages"].tolist() == pytest.approx([0, np.nan], nan_ok=True)
     assert costs["efficient"].tolist() == [True, False]
-    assert log.pareto("seconds", "regret")["regret"].notna().all(), "regret is still reported"
+    with pytest.warns(UserWarning, match="Python loop played centralised_ucb"):
+        assert log.pareto("seconds", "regret")["regret"].notna().all(), "regret is still reported"
     for column in ("messages", "bits"):
         assert log.summary(column=column)[column].tolist() == pytest.approx([0, np.nan], nan_ok=True)
         assert log.pareto(column)["efficient"].tolist() == [True, False]
