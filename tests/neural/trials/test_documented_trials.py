@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+import shutil
+import subprocess
 import sys
 
 import lora_page
@@ -69,17 +71,27 @@ def test_training_script_example_learns_with_independent_replications(bandits, t
     assert log.to_pandas("loss")["value"].is_unique
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="the loopback interface has another name")
-def test_two_torchrun_jobs_at_once_give_the_losses_of_a_single_process(bandits, tmp_path, monkeypatch):
+WITH_LOOPBACK = """
+import fcntl, os, socket, struct, sys
+fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sH22x", b"lo", 1))  # SIOCSIFFLAGS with IFF_UP
+os.execv(sys.executable, [sys.executable, "-m", "bandits", *sys.argv[1:]])
+"""
+
+
+def test_two_torchrun_jobs_at_once_give_the_losses_of_a_single_process(tmp_path, monkeypatch):
+    isolated = ["unshare", "--map-root-user", "--net"]
+    if not shutil.which("unshare") or subprocess.run([*isolated, "true"], check=False).returncode:
+        pytest.skip("torch's store listens on all interfaces, so the test needs a network namespace")
+    monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo")
     for block in snippets.blocks(REFERENCE):
         if block.file in ("train_ddp.py", "data_parallel.py"):
             (tmp_path / block.file).write_text(block.text)
     command = re.search(r"`bandits (run data_parallel\.py .*?)`", REFERENCE.read_text())[1]
 
-    result = bandits(*command.split(), "--device", "cpu", "--seed", 5)
+    arguments = [*command.split(), "--device", "cpu", "--seed", "5"]
+    subprocess.run([*isolated, sys.executable, "-c", WITH_LOOPBACK, *arguments], check=True)
 
-    assert result.code == 0, result.err
     logged = load("results/ddp").to_pandas("loss").pivot(index="step", columns="replication", values="value")
     for replication in (0, 1):
         torch.manual_seed(Batch(5, [replication], torch.device("cpu")).seed32)
