@@ -69,7 +69,7 @@ def test_sizes_delays_and_other_parameters_make_another_kind():
     assert len({one.kind for one in plan_jobs(environments, ["ucb1", "ucb1(tie=random)"])}) == 6
 
 
-@pytest.mark.parametrize(("horizon", "in_python"), [(99, 3), (100, 0)])
+@pytest.mark.parametrize(("horizon", "in_python"), [(39, 3), (40, 0)])
 @pytest.mark.parametrize("n_cells", [1, 20])
 def test_loop_depends_on_the_horizon_alone(horizon, in_python, n_cells):
     log = simulate(make_bernoulli_specs(n_cells), "ucb1", horizon=horizon, replications=3)
@@ -78,8 +78,10 @@ def test_loop_depends_on_the_horizon_alone(horizon, in_python, n_cells):
 
 def test_seconds_name_the_agents_of_the_python_loop_only_beside_others():
     coins = make_bernoulli_specs(1)[0]
-    log = simulate([coins, coins.late(missing=0.5)], ["ucb1", Turns], horizon=100, replications=2)
-    assert "Python loop played turns, ucb1 (in some cells);" in log.table(column="seconds").caption
+    log = simulate(
+        [coins, coins.late(missing=0.5)], ["ucb1", Turns, agent(Turns, leak_from=9)], horizon=100, replications=2
+    )
+    assert "Python loop played turns, ucb1 (in some cells)." in log.table(column="seconds").caption
     assert "loop" not in log.table().caption
     assert "loop" not in simulate(coins, ["ucb1", Turns], horizon=20, replications=2).table(column="seconds").caption
 

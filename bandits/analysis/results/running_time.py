@@ -41,6 +41,10 @@ def list_timing_caveats(log: Records, cells: Sequence[CellInfo]) -> Iterator[str
         )
 
     compiled = {cell.agent for cell in cells if cell.python_replications == 0}
-    slower = [cell.agent + " (in some cells)" * (cell.agent in compiled) for cell in cells if cell.python_replications]
+    compiled_names = {label.partition("(")[0] for label in compiled}
+    slower = []
+    for label in (cell.agent for cell in cells if cell.python_replications):
+        name = label.partition("(")[0]  # one name for a whole sweep
+        slower.append(label + " (in some cells)" * (label in compiled) if name in compiled_names else name.strip())
     if compiled and slower:
-        yield f"The slower Python loop played {', '.join(dict.fromkeys(slower))}; the compiled loop played the rest."
+        yield f"The slower Python loop played {', '.join(dict.fromkeys(slower))}. The compiled loop played the rest."

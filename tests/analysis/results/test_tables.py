@@ -69,7 +69,7 @@ def test_unswept_agent_adds_no_value_to_a_pivot():
     table = simulate(STUDY.environments[0], agents, horizon=20, replications=3).pivot("agent.c").droplevel(0)
 
     assert list(table.columns) == [1.0, 5.0]  # kl_ucb has c = 0
-    assert table.nunique(axis=1).to_dict() == {"ucb1": 2, "kl_ucb": 1, "uniform": 1}
+    assert table.nunique(axis=1).to_dict() == {"ucb1": 2, "kl_ucb(c=0)": 1, "uniform": 1}
     assert table.notna().all(axis=None)
 
 
