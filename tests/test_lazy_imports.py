@@ -10,7 +10,7 @@ import pyarrow as pa
 import pytest
 
 from bandits import Experiment, checkout, environment, registry
-from bandits.analysis.results.cells import read_facts
+from bandits.analysis.results.stored_cells import read_facts
 from bandits.io.plugins import sources
 
 SETTINGS = [

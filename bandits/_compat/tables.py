@@ -98,6 +98,9 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     | _in(".results", "drawings took"),
     "analysis.results.trials.variants": _in("analysis.results.trials.variants", Arm="Variant", arms_of="variants_of"),
     "analysis.results.cells": _in("analysis.results.several_runs", told_apart="as_one_run")
+    | _in("analysis.results.stored_cells", "read_facts seconds_each")
+    | _in("analysis.results.selection", "choose")
+    | _in("runs.verify", "contradictions")
     | _in("analysis.results.cells", CellFacts="CellInfo"),
     "analysis.results.trials.claims": _in("analysis.results.trials.claims", Answer="Outcome", answers="outcomes_of"),
     "analysis.results.families": _in("analysis.results.families", Place="Point"),

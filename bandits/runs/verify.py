@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import json
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
 
-from ..analysis.results.cells import contradictions
+from ..analysis.results.trials.variants import READINGS
 from ..errors import PlayError, RunFolderError
 from ..io.store.parts import Part, read_table_metadata
 from ..io.store.run_folder import RunFolder
@@ -23,6 +26,11 @@ from ..version import __version__
 from .continuity import split_resumable_cells
 from .declarations import describe_first_version, plan_experiment, reopen_record
 from .provenance import is_same_code
+
+_THEORY_COLUMNS = (
+    "bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "upper_bound", "fewest_samples",
+    "note", "metric", "uniform_regret", "bound_status", "upper_bound_status",
+)  # fmt: skip  # a list of names
 
 
 @dataclass(frozen=True)
@@ -175,3 +183,53 @@ def _pick_evenly(values: Sequence[int], max_count: int) -> list[int]:
     """Return up to ``max_count`` evenly spaced values, including the first and the last."""
     indices = np.unique(np.linspace(0, len(values) - 1, min(max_count, len(values))).round().astype(int))
     return [values[i] for i in indices]
+
+
+def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -> dict[str, list[str]]:
+    """Return, by cell, a line for each column of cells.parquet that contradicts the declaration.
+
+    Columns that older runs lack are skipped. So are columns that a later version may improve: a trial's description of
+    its metrics and, unless ``same_code`` is true, an environment's theoretical results. Bounds may differ by rounding,
+    since another version of the solver may have computed them.
+    """
+    # Descriptions change no result, and the key covers a binding.
+    ignored = {*READINGS, "arm_names", "n_features", "assumptions", "bindings", "warnings", "fixed_budget"}
+    if not same_code:
+        ignored |= {*_THEORY_COLUMNS, "agent_versions", "environment_versions"}
+    stored_rows = {row["cell"]: _drop_played_defaults(row) for row in recorded.to_pylist()}
+    lines = {}
+    for row in map(_drop_played_defaults, declared.to_pylist()):
+        stored = stored_rows.get(row["cell"])
+        if stored is None:
+            lines[row["cell"]] = ["cells.parquet lacks it: that file was changed, or another version made this run"]
+            continue
+        lines[row["cell"]] = [
+            f"cells.parquet says {name} = {stored[name]!r:.80}, and the declaration gives {value!r:.80}"
+            for name, value in row.items()
+            if name in stored
+            and name not in ignored
+            and not _values_agree(*_parse_parameters(name, stored[name], value))
+        ]
+    return lines
+
+
+def _drop_played_defaults(row: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a row with only the parameters of the key, since a later version of a class may have more defaults."""
+    keyed = {name.replace("key_", ""): text for name, text in row.items() if name.endswith("key_parameters") and text}
+    return {name: value for name, value in row.items() if not name.endswith("key_parameters")} | keyed
+
+
+def _parse_parameters(column: str, *values: Any) -> Sequence[Any]:
+    """Parse the JSON of a parameter column, so that the order of names, which may vary by version, is ignored."""
+    if column.endswith("parameters"):
+        with suppress(TypeError, ValueError):  # invalid JSON is compared as text
+            return [json.loads(value) for value in values]
+    return values
+
+
+def _values_agree(stored: Any, declared: Any) -> bool:
+    if isinstance(stored, list) and isinstance(declared, list):
+        return len(stored) == len(declared) and all(map(_values_agree, stored, declared))
+    if isinstance(stored, float) and isinstance(declared, float):
+        return bool(np.isclose(stored, declared, rtol=1e-6, equal_nan=True))
+    return bool(stored == declared)

@@ -7,7 +7,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from bandits import Bound, Experiment, environment, load, run, simulate
-from bandits.analysis.results.cells import read_facts
+from bandits.analysis.results.stored_cells import read_facts
 from bandits.cli.export import as_latex
 
 PROVED = "lower bound, full cooperation (asymptotic), C ln t"

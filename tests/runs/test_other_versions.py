@@ -10,8 +10,8 @@ import pyarrow as pa
 import pytest
 
 from bandits import Experiment, agent, environment
-from bandits.analysis.results.cells import contradictions
 from bandits.runs import reopen
+from bandits.runs.verify import contradictions
 from bandits.simulation.specs import are_equal_declarations
 
 STUDY = """

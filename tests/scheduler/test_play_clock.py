@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from bandits import Experiment, NeuralExperiment, agent, environment, load, register_trial, simulate, trial
-from bandits.analysis.results.cells import seconds_each
+from bandits.analysis.results.stored_cells import seconds_each
 from bandits.io.plugins.import_watch import watch_imports
 from bandits.runs import start
 from bandits.scheduler import Settings, play_clock

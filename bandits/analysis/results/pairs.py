@@ -21,13 +21,14 @@ from ..statistics.crossed import Margins
 from ..statistics.intervals import cap_by_p_values, chance_of_least_mean, share_best
 from ..statistics.sequential import judge
 from ..statistics.significance import find_common_indices, gaps
-from .cells import CellInfo, by_environment, read_facts
+from .cells import CellInfo, by_environment
 from .derived import NORMALISED
 from .goals import attach_goals, choose_criterion
 from .horizons import group_rivals
 from .identification import choose_ranking, describe_undecided, select_best_arm_cells
 from .partial_means import find_partial_means, select_ranked_cells
-from .records import ONLY_A_MEAN, REWARDS, SECONDS, Records
+from .records import REWARDS, Records, check_quantity
+from .stored_cells import read_facts
 from .summaries import explain_uncounted_column, frame
 
 if TYPE_CHECKING:
@@ -387,8 +388,7 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
 
 def _read_units(log: Records, cell: CellInfo, column: str, t: int) -> tuple[IntArray, FloatArray]:
     """Return the numbers and values of a cell's replications, blocks or instances."""
-    if column == SECONDS:
-        raise NotLogged(ONLY_A_MEAN)
+    check_quantity(column)
     return log.evidence(cell, column, t) if cell.block > 1 else log.values(cell, column, t)
 
 
@@ -409,8 +409,7 @@ def _find_common_round(cells: Sequence[CellInfo], at: int | None) -> int:
 
 
 def _read_sample(log: Records, cell: CellInfo, column: str, t: int) -> Sample:
-    if column == SECONDS:
-        raise NotLogged(ONLY_A_MEAN)
+    check_quantity(column)
     numbers, values = log.evidence(cell, column, t)
     if cell.block > 1:
         blocks = f"{count(len(values), 'block')} of {count(cell.block, 'replication')}"

@@ -189,7 +189,7 @@ class Records:
 
     def singles(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return `values` of single replications; refuse a metric of which a summarised log has only the mean."""
-        _check_quantity(column)
+        check_quantity(column)
         numbers, values = self.values(facts, column, at)
         if facts.block > 1 and values.size and np.isnan(values).all():
             raise NotLogged(f"a summarised log has only the mean of {column}: run with --log full for its spread")
@@ -204,7 +204,7 @@ class Records:
         if column == SECONDS and at == cell.horizon:
             numbers = self._reader.values(cell, "reward", at)[0]
             return numbers, np.full(len(numbers), cell.seconds)
-        _check_quantity(column)
+        check_quantity(column)
         if (
             cell.regret_unknown
             and column in COLUMNS_NEEDING_MEANS
@@ -279,7 +279,7 @@ class Records:
     def curve(self, facts: CellInfo, column: str | None = None) -> Curve:
         """Return the mean of a cumulative column at every checkpoint."""
         column = self.column(column)
-        _check_quantity(column)
+        check_quantity(column)
         if facts.shares_noise or self.replays_log(facts, column):
             _, values = self.values(facts, column)
             interval = self.margins(facts, column).estimate_mean()
@@ -472,7 +472,7 @@ def fit_slopes(cell: CellInfo, decades: float, values: FloatArray) -> FloatArray
     return log_slopes(cell.checkpoints[is_late], values[:, is_late])
 
 
-def _check_quantity(column: str) -> None:
+def check_quantity(column: str) -> None:
     """Refuse columns of the log that have no mean over replications."""
     if column == SECONDS:
         raise NotLogged(ONLY_A_MEAN)

@@ -24,7 +24,7 @@ from ...simulation.declaring.parameters import DELAY_DEFAULTS, list_defaults
 from ...simulation.declaring.spec.texts import format_nested
 from ...simulation.declaring.values import read_call
 from .cells import CellInfo, flatten_nested
-from .trials.variants import TrialFacts
+from .trials.variants import TrialFacts, flatten_options
 
 Kind = Literal["agent", "environment", "trial"]
 _OPTIONS = "options"  # the parameter of a trial that has the options of its method
@@ -83,14 +83,7 @@ def add_swept_trial_defaults(
     trials: Sequence[TrialFacts], played: Sequence[Mapping[str, Any] | None], records: Mapping[str, RunRecord]
 ) -> list[TrialFacts]:
     """Give trials their swept defaults. ``played`` has all parameters of each trial, if its run records them."""
-    declarations = [
-        _Declaration(
-            _flatten_trial(trial.trial_name, trial.parameters),
-            None if parameters is None else _flatten_trial(trial.trial_name, parameters),
-            trial.run,
-        )
-        for trial, parameters in zip(trials, played, strict=True)
-    ]
+    declarations = list(map(_declare_trial, trials, played))
 
     completed = []
     for trial, defaults in zip(trials, _find_swept_defaults("trial", declarations, records), strict=True):
@@ -102,7 +95,7 @@ def add_swept_trial_defaults(
 
 def find_unrecorded_option(trial: TrialFacts, name: str) -> dict[str, Any]:
     """Return the default of an option by its name, if the trial plays a built-in method with that option."""
-    value = _find_default_option(_Declaration(_flatten_trial(trial.trial_name, trial.parameters), None, ""), name)
+    value = _find_default_option(_declare_trial(trial), name)
     return {} if value is _UNKNOWN else {name: value}
 
 
@@ -114,12 +107,10 @@ def _read_declaration(cell: CellInfo, kind: str, row: Mapping[str, Any]) -> _Dec
     return _Declaration(stated, played, cell.run, frozenset(json.loads(row.get("bindings") or "{}")))
 
 
-def _flatten_trial(name: str, parameters: Mapping[str, Any]) -> dict[str, Any]:
-    options = parameters.get(_OPTIONS) or {}
-    if not isinstance(options, Mapping):
-        return {**parameters, "": name}
-    paths = {f"{_OPTIONS}.{option}": value for option, value in options.items()}
-    return {**parameters, "": name, _OPTIONS: str(parameters.get("method", name)), **paths}
+def _declare_trial(trial: TrialFacts, played: Mapping[str, Any] | None = None) -> _Declaration:
+    owners = {"": trial.trial_name, _OPTIONS: str(trial.parameters.get("method", trial.trial_name))}
+    played_paths = None if played is None else flatten_options(played)
+    return _Declaration(owners | flatten_options(trial.parameters), played_paths, trial.run)
 
 
 def _find_swept_defaults(

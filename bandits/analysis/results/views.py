@@ -11,13 +11,14 @@ from typing import Self
 from ...errors import BadParameter, NotLogged
 from ...text.labels import split_names
 from ..statistics.comparison import Comparison
-from .cells import CellInfo, choose, expand_instances
+from .cells import CellInfo, expand_instances
 from .horizons import is_horizon_swept, split_by_horizon
 from .instances import average_instances
 from .pairs import MANY_PAIRS, comparisons
 from .records import Records
 from .references import select_contenders
 from .relabel import relabel_cells, round_cell_labels
+from .selection import choose
 
 
 class LogView(Records):

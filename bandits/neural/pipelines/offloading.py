@@ -8,6 +8,7 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
 from ... import checks
+from ...scopes import set_within
 
 if TYPE_CHECKING:
     import torch
@@ -60,14 +61,13 @@ def encode_texts(encode: Callable[[str], Any], texts: Sequence[str]) -> dict[str
     def encode_each() -> dict[str, Any]:
         return {text: encode(text) for text in dict.fromkeys(texts)}
 
-    token = _held_encoders.set(set())
+    held: set[nn.Module] = set()
     try:
-        with suppress(torch.OutOfMemoryError):
+        with set_within(_held_encoders, held), suppress(torch.OutOfMemoryError):
             return encode_each()
     finally:
-        for encoder in _held_encoders.get():
+        for encoder in held:
             encoder.to("cpu")
-        _held_encoders.reset(token)
     return encode_each()
 
 

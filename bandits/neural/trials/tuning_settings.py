@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ...analysis.results.grouping import group_by
+from ...analysis.results.trials.variants import flatten_options
 from ...errors import BadParameter
 from ...simulation.declaring.values import format_parameters
 from ...simulation.specs import Spec, compute_key
@@ -129,10 +130,7 @@ def _remove_changes(spec: Spec) -> str | None:
 def _flatten(spec: Spec, played: Mapping[str, Any] | None = None) -> dict[str, Any]:
     """Return the declared or the ``played`` parameters of a trial by path, without those that choose its network."""
     pooled = read_trial_properties(spec)["pooled"]
-    values = {name: value for name, value in (played or spec.declared).items() if name not in pooled}
-    if isinstance(values.get("options") or {}, Mapping):
-        values |= {OPTIONS + name: value for name, value in (values.pop("options", None) or {}).items()}
-    return values
+    return flatten_options({name: value for name, value in (played or spec.declared).items() if name not in pooled})
 
 
 def _list_swept_paths(spec: Spec) -> Collection[str]:

@@ -7,14 +7,12 @@ the other batches at their end.
 
 from __future__ import annotations
 
-import warnings
 from abc import abstractmethod
 from collections.abc import Callable, Iterable
 from typing import Protocol
 
 import numpy as np
 
-from ...doubts import note_doubts
 from ...fast_paths import is_built_in
 from ...interfaces import supports
 from ...registry import Entry
@@ -44,13 +42,9 @@ def _has_own_index(cls: type) -> bool:
 
 
 def add_state_check(
-    at_checkpoint: Callable[[int], object], holders: Iterable[object], only_at: int | None = None
+    at_checkpoint: Callable[[int], object], holders: Iterable[object], warn: Callable[[str], None], only_at: int | None
 ) -> Callable[[int], None]:
-    """Wrap a checkpoint callback so that it first checks these objects. Each warns at most once.
-
-    A later batch is checked ``only_at`` its last round. Its warning is stored, but not repeated as a Python warning.
-    """
-    warn: Callable[[str], None] = warnings.warn if only_at is None else note_doubts
+    """Wrap a checkpoint callback so that it first checks these objects, perhaps in one round only. Each warns once."""
     user_objects = [holder for holder in holders if not type(holder).__module__.startswith("bandits.")]
     to_check = [holder for holder in user_objects if supports(holder, SupportsStateCheck)]
 

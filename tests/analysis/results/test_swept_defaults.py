@@ -9,7 +9,7 @@ import pytest
 from released_cells import store_as_released
 
 from bandits import Experiment, agent, environment, load, load_plugin, run, simulate
-from bandits.analysis.results.cells import read_facts
+from bandits.analysis.results.stored_cells import read_facts
 from bandits.analysis.results.swept_defaults import add_swept_defaults
 from bandits.errors import UsageError
 from bandits.io.store.run_folder import RunFolder

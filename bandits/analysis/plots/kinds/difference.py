@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ....errors import BadParameter, NotLogged, RunFolderError
-from ...results.cells import CellInfo, by_environment, choose, name_quantities
+from ...results.cells import CellInfo, by_environment, name_quantities
 from ...results.goals import choose_criterion
 from ...results.identification import choose_ranking
 from ...results.log import Band, Log, band_of
 from ...results.partial_means import find_partial_means
+from ...results.selection import choose
 from ...results.tables import environment_notes
 from ...statistics.crossed import Margins
 from ...statistics.significance import gaps
