@@ -7,10 +7,11 @@ code.
 
 from __future__ import annotations
 
-import os
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+from ..scopes import set_environment
 
 # Every `torch.load` reads these variables. The first overrules the call's arguments, and setting both is an error.
 _FORCE_WEIGHTS_ONLY = "TORCH_FORCE_WEIGHTS_ONLY_LOAD"
@@ -21,11 +22,5 @@ _lock = threading.RLock()  # so that one thread does not restore the variables w
 @contextmanager
 def weights_only() -> Iterator[None]:
     """Let ``torch.load`` read only tensors and plain data, whatever the caller and the arguments."""
-    with _lock:
-        saved_variables = {name: os.environ.pop(name, None) for name in (_FORCE_WEIGHTS_ONLY, _FORCE_NO_WEIGHTS_ONLY)}
-        os.environ[_FORCE_WEIGHTS_ONLY] = "1"
-        try:
-            yield
-        finally:
-            del os.environ[_FORCE_WEIGHTS_ONLY]
-            os.environ.update({name: value for name, value in saved_variables.items() if value is not None})
+    with _lock, set_environment({_FORCE_NO_WEIGHTS_ONLY: None, _FORCE_WEIGHTS_ONLY: "1"}):
+        yield

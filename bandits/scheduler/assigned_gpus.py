@@ -9,12 +9,12 @@ from __future__ import annotations
 import os
 import sys
 import traceback
-from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager
 from functools import cache
 from typing import Any
 
 from ..errors import UsageError
+from ..scopes import set_environment
 
 VISIBLE_DEVICES = "CUDA_VISIBLE_DEVICES"
 NO_GPU = ""  # the value that hides all GPUs
@@ -34,17 +34,9 @@ def keep_visible_gpus() -> None:
         _guard_variable()
 
 
-@contextmanager
-def hide_gpus() -> Iterator[None]:
+def hide_gpus() -> AbstractContextManager[None]:
     """Hide all GPUs from this process. If CUDA starts inside the block, the process never sees a GPU again."""
-    previous = os.environ.get(VISIBLE_DEVICES)
-    os.environ[VISIBLE_DEVICES] = NO_GPU
-    try:
-        yield
-    finally:
-        os.environ.pop(VISIBLE_DEVICES, None)
-        if previous is not None:
-            os.environ[VISIBLE_DEVICES] = previous
+    return set_environment({VISIBLE_DEVICES: NO_GPU})
 
 
 def check_visible_gpus() -> None:

@@ -19,6 +19,7 @@ from typing import Any
 
 from ..io.plugins.user_code import user_code
 from ..numerics.compile_clock import watch_compilation
+from ..scopes import set_environment
 from ..text.terminal import use_utf8_when_redirected
 from .assigned_gpus import VISIBLE_DEVICES, keep_visible_gpus
 from .signals import defer_signals
@@ -212,18 +213,8 @@ def _set_startup_variables() -> Iterator[None]:
         tracker_filter = "ignore:resource_tracker"  # a killed worker does not release the locks of libraries
         warnings = ",".join(filter(None, [os.environ.get("PYTHONWARNINGS"), tracker_filter]))
         overrides = {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHONSAFEPATH": "1", "PYTHONWARNINGS": warnings}
-        overrides |= _get_thread_limits()
-
-        previous = {name: os.environ.get(name) for name in overrides}
-        os.environ.update(overrides)
-        try:
+        with set_environment(overrides | _get_thread_limits()):
             yield
-        finally:
-            for name, value in previous.items():
-                if value is None:
-                    del os.environ[name]
-                else:
-                    os.environ[name] = value
 
 
 def _shorten_names_of_sockets() -> None:

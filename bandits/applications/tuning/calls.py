@@ -8,7 +8,7 @@ import pickle
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from threading import Event
 from typing import Any, cast
@@ -24,6 +24,7 @@ from ...scheduler.gpus import list_gpu_slots, visible_gpus
 from ...scheduler.jobs import Estimate, Job, Output, Replayed
 from ...scheduler.settings import Settings
 from ...scheduler.task_queue import TASK_SECONDS, TaskQueue
+from ...scopes import set_environment
 from ...text.terminal import remark
 from .command import Command
 from .objectives import read_values
@@ -176,17 +177,10 @@ def _find_gpu_share(settings: Settings) -> float:
     return 0.0
 
 
-@contextmanager
-def _share_cores(workers: int) -> Iterator[None]:
+def _share_cores(workers: int) -> AbstractContextManager[None]:
     """Divide the cores among new workers, instead of one thread each, unless the user has set OMP_NUM_THREADS."""
-    if "OMP_NUM_THREADS" in os.environ:
-        yield
-        return
-    os.environ["OMP_NUM_THREADS"] = str(max(1, Settings().worker_count // workers))
-    try:
-        yield
-    finally:
-        del os.environ["OMP_NUM_THREADS"]
+    threads = os.environ.get("OMP_NUM_THREADS", str(max(1, Settings().worker_count // workers)))
+    return set_environment({"OMP_NUM_THREADS": threads})
 
 
 def _refer_to_plugin(function: Callable[..., Any]) -> Callable[..., Any] | tuple[Plugin, str]:
