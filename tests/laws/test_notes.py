@@ -46,7 +46,7 @@ def test_table_names_only_registered_agents():
         (build_graph(PATH, Change(shift=-4.0)), "exp3_set", "mean rewards in [0, 1]"),
         (add_cycle(lambda change: STEADY, Change()), "information_index", "use horizon_index"),
         (environment("gaussian", means=[0.1, 0.5, 0.2], sd=[0.1, 2.0, 0.2]), "ucb_lp", "is 2, and the median 0.2"),
-        (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "nor a noise level: use rb_sda"),
+        (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "noise level: set scale, or use rb_sda"),
         (environment("bernoulli", means=[0.3, 0.7, 0.4], delay=200), "ids", "no reward arrives for 200 of 500"),
         (CLICKS, "gp_thompson", "ignores its features: use linucb_auto"),
         (environment("wheel", delta=0.5), "neural_linear", "unless you tune scale"),

@@ -36,10 +36,11 @@ def list_notes(cell: Cell, facts: InstanceFacts) -> list[Note]:
     notes: dict[str, Note] = {}
     for agent, row in _list_rows(cell.agent):
         assumption = row.assumption
-        if assumption.topic in notes or row.is_exempt(agent, facts):
+        if assumption.topic in notes or agent.given.get(row.parameter) is not None or row.is_exempt(agent, facts):
             continue
         if breach := assumption.find_breach(facts):
-            text = f"assumes {assumption.statement}, but {breach}{_describe_remedy(row, facts)}"
+            remedies = ", or ".join(_list_remedies(row, facts))
+            text = f"assumes {assumption.statement}, but {breach}: {remedies}".removesuffix(": ")
             notes[assumption.topic] = Note(cell, assumption, text)
     return list(notes.values())
 
@@ -99,12 +100,14 @@ def _walk_built_in_agents(agent: Spec) -> Iterator[Spec]:
         yield agent
 
 
-def _describe_remedy(row: Row, facts: InstanceFacts) -> str:
-    """Return the end of a note; empty if the row has no remedy that the environment allows."""
-    if not row.does_remedy_help(facts):
-        return ""
-    if row.remedy == RANDOM_ORDER:
-        return "" if why_not_shuffled(facts.problem) else ": run with shuffle_arms=True"
-    if isinstance(row.remedy, str):
-        return f": use {row.remedy}" if facts.can_play(row.remedy) else ""
-    return "".join(f": set {name}={value!r}".replace("e-0", "e-") for name, value in (row.remedy or {}).items())
+def _list_remedies(row: Row, facts: InstanceFacts) -> Iterator[str]:
+    """Yield the remedies of a row that the environment allows."""
+    if row.parameter:
+        yield f"set {row.parameter}"
+    match row.remedy if row.does_remedy_help(facts) else None:
+        case str(name) if name == RANDOM_ORDER and not why_not_shuffled(facts.problem):
+            yield "run with shuffle_arms=True"
+        case str(name) if name != RANDOM_ORDER and facts.can_play(name):
+            yield f"use {name}"
+        case {**values}:
+            yield from (f"set {name}={value!r}".replace("e-0", "e-") for name, value in values.items())

@@ -29,6 +29,7 @@ class Row(NamedTuple):
             known to help: tests/laws/test_advice.py follows each remedy.
         is_exempt: Whether an agent's parameters, or the environment's declarations, remove the assumption.
         does_remedy_help: Whether the remedy helps on an instance. If not, the note names no remedy.
+        parameter: A parameter that removes the assumption if the user sets it. The note names it before the remedy.
     """
 
     assumption: rules.Assumption
@@ -36,6 +37,7 @@ class Row(NamedTuple):
     remedy: Mapping[str, object] | str | None = None
     is_exempt: Exemption = lambda agent, facts: False
     does_remedy_help: Callable[[InstanceFacts], bool] = lambda facts: True
+    parameter: str = ""
 
 
 def _sets(*names: str) -> Exemption:
@@ -195,10 +197,10 @@ TABLE = (
     Row(rules.NEW_FEATURES, _LASSO, "linucb_auto"),
     Row(rules.UNIT_VARIANCE, _LASSO, None, _sets("penalty")),
     Row(rules.PENALTY_SCALE, _LASSO, None, _sets("penalty")),
-    Row(rules.DECLARED_SCALE, "ucb1 ucb1_numpy ucb_alpha delayed_ucb", "rb_sda", _sets("scale")),
-    Row(rules.DECLARED_SCALE, _LINUCB, "linucb_auto", _sets("alpha"), _has_moderate_rewards),
-    Row(rules.DECLARED_SCALE, "softmax", "rb_sda", _sets("temperature")),
-    Row(rules.DECLARED_SCALE, "etc", "rb_sda", _sets("m")),
+    Row(rules.DECLARED_SCALE, "ucb1 ucb1_numpy ucb_alpha delayed_ucb", "rb_sda", parameter="scale"),
+    Row(rules.DECLARED_SCALE, _LINUCB, "linucb_auto", does_remedy_help=_has_moderate_rewards, parameter="alpha"),
+    Row(rules.DECLARED_SCALE, "softmax", "rb_sda", parameter="temperature"),
+    Row(rules.DECLARED_SCALE, "etc", "rb_sda", parameter="m"),
     Row(rules.FULL_RANGE, _FOR_UNIT_INTERVAL, "horizon_index"),
     Row(rules.FULL_RANGE, "bayes_optimal"),
     Row(rules.CLOSE_SCALE_IF_UNBOUNDED, "exp3_set exp3_g", "ucb_n", _sets("eta")),
