@@ -1,17 +1,22 @@
-"""A reconstruction after Wu, Gyorgy and Szepesvari (2015): LP tracking for Gaussian bandits with side observations.
+"""Algorithm 1 of Wu, Gyorgy and Szepesvari (2015): LP tracking for Gaussian bandits with side observations.
 
 With ``f(t) = 4 alpha log(t)`` the leader, the arm with the largest mean, is played if
 
     information[j] / f(t) >= 2 / gap[j]^2    for every other arm j, and for the leader with the smallest gap.
 
 Otherwise an arm with too few observations is observed (forced exploration up to a n^b / K, with n counting the rounds
-of exploration), or else an arm with fewer than ``allocation f(t)`` pulls is played. The asymptotic regret is at most
-``4 alpha C log T`` with alpha > 2 and C the constant of the lower bound: within a factor of about 8.
+of exploration), or else an arm with fewer than ``allocation f(t)`` pulls is played. For alpha > 2, a unique best arm
+and a unique allocation, Corollary 7 of [1] bounds the asymptotic regret of Algorithm 1 by ``4 alpha C log T``, where C
+is the value of the linear program. The defaults of alpha, a and b are our choices within that corollary's conditions.
 
-Among the arms that are short of pulls, [1] leaves the choice free; this agent uses the rule of
-`agents/side_observations/_tracking.py`, because other rules were measured to stall.
+The agent differs from Algorithm 1 in these points, which the proof does not cover:
 
-Provenance: written from general knowledge of [1], not from its text. The constants are this project's choices.
+- Line 2: the opening is a greedy cover of the arms, and may take fewer than K rounds.
+- Line 9: n includes the present round.
+- Line 12 allows any arm that is short of pulls. The agent plays the least pulled of these arms and the leader, even if
+  the leader is not short: `agents/side_observations/_tracking.py` gives the reason.
+- If the leader does not observe itself, the agent solves the Graves-Lai program, whose value is at most 2 C.
+- Algorithm 1 has one noise level for all edges. The agent weights each observation by its precision.
 
 References:
     [1] Wu, Gyorgy and Szepesvari, "Online Learning with Gaussian Payoffs and Side Observations", NeurIPS 2015.
@@ -37,7 +42,7 @@ from ._tracking import TrackingPolicy
 __all__ = ["WGS"]
 
 
-@register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), from memory", version=3)
+@register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), after Alg. 1", version=3)
 @keeps_compiled_loop
 class WGS(TrackingPolicy):
     """Wu-Gyorgy-Szepesvari: tracks the lower-bound linear program, at ``4 alpha`` times its rate.

@@ -15,9 +15,9 @@ lower i* and raise j together, and the exact constraints are ``1 / w[j] + 1 / w[
 ``w[j] = sum_i P[i, j] c[i]`` (1 / w[j] = 0 where i* sees j): between once and twice the program's value. For a fixed
 u = w[i*] that is a program of the first kind, convex in u, and the dual gives its derivative, which we bisect.
 
-Provenance: the program is our re-derivation of the form published by Wu, Gyorgy and Szepesvari (2015) and Atsidakou et
-al. (2022); the exact constraints are those of Graves and Lai: the nearest alternative in which j is as good as i* has
-the divergence ``D[j]^2 / (2 (1 / w[j] + 1 / w[i*]))``, which must be at least 1.
+Provenance: with one noise level, the program is that of Equation (1) in [1]. With several, it is our re-derivation of
+the form in [2]. The exact constraints are those of Graves and Lai: the nearest alternative in which j is as good as i*
+has the divergence ``D[j]^2 / (2 (1 / w[j] + 1 / w[i*]))``, which must be at least 1.
 
 References:
     [1] Wu, Gyorgy and Szepesvari, "Online learning with Gaussian payoffs and side observations", NeurIPS 2015.
