@@ -36,7 +36,7 @@ import problems
 SLICES = 10
 HORIZON = 30_000  # of narrow batches
 LOOP_ROUNDS = 300_000  # of a turn of a Numba loop, which plays replications one by one: a few show the time of all
-MIN_ROUNDS = 10**6  # of all replications together, from which a shorter horizon uses the compiled loop
+MIN_ROUNDS = 10**6  # of all replications together, which releases up to 0.15.0 need for the compiled loop
 ARMS = environment("gaussian", means=problems.UCB_MEANS)
 COINS = environment("bernoulli", means=np.linspace(0.1, 0.9, 10))
 CYCLE = environment("gaussian_side_observations", means=problems.CYCLE_MEANS, graph="cycle")
@@ -186,7 +186,7 @@ def main() -> None:
     parser.add_argument("--serve", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.rounds < MIN_ROUNDS:
-        parser.error(f"--rounds must be at least {MIN_ROUNDS}, or the engine plays in Python; got {options.rounds}")
+        parser.error(f"--rounds must be at least {MIN_ROUNDS}, or --before may play in Python; got {options.rounds}")
     if hasattr(os, "sched_setaffinity"):  # both versions share one core, and so its changes of speed
         os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
 
