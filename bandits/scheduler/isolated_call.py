@@ -18,7 +18,7 @@ from .gpus import list_gpu_slots
 from .jobs import Job
 from .progress import Progress, SilentProgress
 from .settings import Settings
-from .worker import Worker, WorkerEnded
+from .worker import Worker, WorkerEnded, wait_for_workers
 
 PATIENCE_S = 60.0  # a call that takes longer is reported to the user
 
@@ -98,7 +98,7 @@ class IsolatedCall:
             self._worker = Worker(self._code, gpu)
 
         self._worker.send(Call(what, function, arguments, self._limit))
-        if not self._worker.connection.poll(PATIENCE_S):
+        if not wait_for_workers([self._worker], PATIENCE_S):
             self._progress.say(f"{what}: this takes a while; Ctrl-C ends it")
         try:
             value, error, notices = self._worker.receive()

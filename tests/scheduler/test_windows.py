@@ -35,6 +35,8 @@ def test_timeout_is_detected_without_a_stack_dump(monkeypatch, seconds, timed_ou
     process = Mock(exitcode=1, pid=None)
     connection = Mock(**{"recv.side_effect": EOFError})
     monkeypatch.setattr(worker, "start_process", lambda *how: (process, connection))
+    monkeypatch.setattr(worker, "wait_for_workers", Mock())
+    monkeypatch.setattr(worker, "_note_descendants", Mock())
     monkeypatch.setattr(worker, "sys", WINDOWS)
     monkeypatch.setattr(worker, "time", Mock(**{"monotonic.side_effect": [10.0, 10.0 + seconds]}))
     dying_worker = Worker()
