@@ -164,8 +164,38 @@ def test_update_without_the_arm_gets_a_warning_whose_remedies_agree(player):
 def test_remembered_attribute_that_update_changes_is_named_with_a_right_remedy(base, kept, name):
     env = make_linear(delay=3)
     stored = play(env, type("Listing", (base,), {"remembers": [*kept, name]}))[1]
-    assert stored.count("Remove") == 1 and f"Remove '{name}' from remembers" in stored
+    assert stored.count("remove") == 1 and f"If '{name}' is a queue or a running sum, remove it" in stored
     assert play(env, type("Mended", (base,), {"remembers": kept})) == play(env, Asking)
+
+
+def test_advice_keeps_a_value_that_only_prepares_the_next_choice():
+    class Late:
+        remembers = ("p",)
+
+        def __init__(self, n_arms, rng):
+            self.rng = rng
+            self.weights = np.ones(n_arms)
+            self.p = self.weights / n_arms
+
+        def select_arm(self):
+            self.p = self.weights / self.weights.sum()
+            return self.rng.choice(len(self.p), p=self.p)
+
+        def update(self, arm, reward):
+            self.weights[arm] *= np.exp(0.05 * (reward - 1) / self.p[arm])
+
+    class Early(Late):
+        def select_arm(self):
+            return self.rng.choice(len(self.p), p=self.p)
+
+        def update(self, arm, reward):
+            super().update(arm, reward)
+            self.p = self.weights / self.weights.sum()
+
+    env = environment("bernoulli", means=MEANS, delay=5)
+    regret, stored = play(env, Early)
+    assert play(env, Late) == (regret, "")
+    assert "If 'p' only prepares the next choice" in stored and "the class is right" in stored
 
 
 def test_update_may_discard_a_remembered_array():
