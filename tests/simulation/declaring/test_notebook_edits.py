@@ -9,7 +9,7 @@ import pytest
 
 from bandits import Experiment, agent, environment, registry, run, simulate
 from bandits.agents import UCB1
-from bandits.errors import BadParameter, UsageError
+from bandits.errors import BadParameter, BanditsError, UsageError
 from bandits.runs import resume
 from bandits.scheduler import Settings
 
@@ -143,6 +143,24 @@ def test_declared_study_plays_the_edit_of_a_class_without_a_decorator(notebook, 
     notebook(FIXED.format(arm=1))
     assert run(study, tmp_path, settings=Settings(debug=True)).summary().regret[0] == 0
     assert simulate_regrets([first]) == [10]
+
+
+@pytest.mark.parametrize("body", ["pass", "def update(self, x): pass", "def select(self, columns): pass"])
+def test_later_class_that_cannot_play_is_no_edit(notebook, body):
+    notebook("class Steady:\n    problem = Problem(n_arms=2)\n    def step(self, arm): return 1.0, 0.5")
+    names = notebook(FIXED.format(arm=0))
+    player, arms = agent(names.FixedArm), environment(names.Steady)
+    notebook(f"class FixedArm:\n    {body}\nclass Steady:\n    {body}")
+    assert simulate_regrets([player]) + simulate_regrets([player], arms) == [10, 5]
+    notebook(FIXED.format(arm=1))
+    assert simulate_regrets([player]) == [0]
+
+
+def test_edit_with_a_misspelt_method_ends_in_its_error(notebook):
+    declared = agent(notebook(FIXED.format(arm=0)).FixedArm)
+    notebook(FIXED.format(arm=1).replace("def act", "def akt"))
+    with pytest.raises(BanditsError, match="act"):
+        simulate_regrets([declared])
 
 
 def test_class_under_another_registered_name_is_no_edit(notebook):
