@@ -51,15 +51,15 @@ from .kinds import (
     UNKNOWN,
     Kind,
     describe,
-    get_family,
     list_members,
     list_parts,
     number_text,
 )
-from .memory import WORD, list_offsets, measure
+from .memory import WORD, cache_by_kind, list_offsets, measure
 from .records import SIMPLE_KINDS, Records, spell_default
 from .refusal import NotCompilable, UnlikeExamples
 from .rules.samplers import GENERATORS, make_source
+from .transfer import look_up_family
 
 # The families in which a value of each class of Python can be stored
 _FAMILIES: dict[type, tuple[str, ...]] = {
@@ -71,6 +71,7 @@ _FAMILIES: dict[type, tuple[str, ...]] = {
     range: (ROW,),
 }
 _UNSET = object()
+_look_up_parts = cache_by_kind(list_parts)
 
 # A function that reads an original's parts, and its first result
 Watch = tuple[Callable[[], list[object]], list[object]]
@@ -107,14 +108,14 @@ class Heap:
 
     def allocate(self, kind: Kind, count: int) -> int:
         """Return the address of room for some values of a kind."""
-        address = self._allocate_bytes(count * measure(kind))
+        address = self._allocate_words(count * measure(kind)).ctypes.data
         self._release_later(address, kind, count)
         return address
 
-    def _allocate_bytes(self, size: int) -> int:
-        memory = np.zeros(size // WORD + 1, dtype=np.int64)
+    def _allocate_words(self, n_bytes: int) -> IntArray:
+        memory = np.zeros(n_bytes // WORD + 1, dtype=np.int64)
         self._memory.append(memory)
-        return memory.ctypes.data
+        return memory
 
     def _release_later(self, address: int, kind: Kind, count: int) -> None:
         if transfer.has_references(kind):
@@ -130,7 +131,7 @@ class Heap:
         """Like `add_objects`, and delete the attributes that would be outdated, so that no other code reads them."""
         addresses = self.add_objects(objects)
         for instance in objects:
-            fields = self._records.get_layout(self._records.find_object_kind(type(instance))).fields
+            fields = self._records.find_layout(type(instance)).fields
             attributes = getattr(instance, "__dict__", {})
             for name in fields.keys() & attributes.keys():
                 if fields[name].is_assigned or isinstance(attributes[name], list | dict | deque):
@@ -142,14 +143,15 @@ class Heap:
         if id(instance) in self._addresses:
             return self._addresses[id(instance)]
 
-        layout = self._records.get_layout(self._records.find_object_kind(type(instance)))
+        layout = self._records.find_layout(type(instance))
         if replaced := layout.methods.intersection(getattr(instance, "__dict__", ())):
             raise NotCompilable(
                 f"an attribute that replaces the method {min(replaced)} is not compiled: branch in the method"
             )
 
-        address = self._addresses[id(instance)] = self._allocate_bytes(layout.size)
-        transfer.write_value(address, INT, id(instance) in self._lasting)
+        words = self._allocate_words(layout.size)
+        address = self._addresses[id(instance)] = words.ctypes.data
+        words[0] = id(instance) in self._lasting
         self._watch(instance, partial(_list_attributes, instance, list(layout.fields)))
         for name, field in layout.fields.items():
             self._release_later(address + field.offset + WORD, field.kind, 1)
@@ -161,7 +163,7 @@ class Heap:
                     f"the attribute {name} is a number of NumPy only at times: convert it with int or float"
                 )
 
-            transfer.write_value(address + field.offset, INT, 1)
+            words[field.offset // WORD] = 1
             try:
                 self._write(address + field.offset + WORD, field.kind, value)
             except NotCompilable as refusal:
@@ -184,7 +186,7 @@ class Heap:
             return lambda none: None
         if is_plain(kind):
             return transfer.make_writer(address, kind)
-        if get_family(kind) == NAMED and is_plain(kind.content):
+        if look_up_family(kind) == NAMED and is_plain(kind.content):
             write = transfer.make_writer(address, kind.content)
             return lambda values: write(tuple(values.values()))
         return partial(self._write_argument, address, kind)
@@ -198,21 +200,25 @@ class Heap:
 
     def _write(self, address: int, kind: Kind, value: Any) -> None:
         """Write a value into memory that holds zeros."""
-        if isinstance(kind, types.Optional):
+        if _is_stored_unchanged(kind, value):  # as most values are
+            transfer.write_value(address, kind, value)
+            return
+
+        if type(kind) is types.Optional:
             if value is not None:
                 self._write(address, kind.type, value)  # an optional value is its content, and then a flag
                 transfer.set_flag(address + list_offsets(kind)[1])
             return
 
-        members = list_members(kind)
-        position = next((i for i, member in enumerate(members) if self._holds(member, value)), None)
-        if position is None:
+        family = look_up_family(kind)
+        holds = [self._holds(member, value) for member in (list_members(kind) if family == UNION else [kind])]
+        if not any(holds):
             raise UnlikeExamples(
                 f"some replication has no {describe(kind)} like the first: give all replications one type"
             )
 
-        family = get_family(kind)
         if family == UNION:
+            position = holds.index(True)
             self._write(address + list_offsets(kind.content)[position], kind.content[position], value)
         elif family in ("tuple", NAMED):
             self._write_parts(address, kind, value)
@@ -226,7 +232,7 @@ class Heap:
         if type(value) in SIMPLE_KINDS:
             return bool(SIMPLE_KINDS[type(value)] == kind)
 
-        family = get_family(kind)
+        family = look_up_family(kind)
         if type(value) is np.ndarray:
             array, ndim = (kind.content, 0) if family == NO_AXES else (kind, getattr(kind, "ndim", None))
             return value.ndim == ndim and value.dtype == array.dtype.name and value.flags.aligned
@@ -250,9 +256,9 @@ class Heap:
             return number_text(value)
         if type(value) in GENERATORS:
             return self._add_generator(value)
-        if get_family(kind) == OBJECT:
+        if look_up_family(kind) == OBJECT:
             return self._add_object(value)
-        return value.reshape(1) if get_family(kind) == NO_AXES else value
+        return value.reshape(1) if look_up_family(kind) == NO_AXES else value
 
     def _write_parts(self, address: int, kind: Kind, value: Any) -> None:
         if isinstance(value, dict):  # a dict by name never changes, so each reference can have a copy
@@ -269,7 +275,7 @@ class Heap:
             return
 
         self._unfinished.add(id(value))
-        item_kinds = list_parts(kind.content if get_family(kind) == ROW else kind)
+        item_kinds = _look_up_parts(kind.content if look_up_family(kind) == ROW else kind)
         columns = (value, value.values()) if isinstance(value, dict) else (value,)
         starts = [self.allocate(item_kind, len(value)) for item_kind in item_kinds]
         for start, item_kind, items in zip(starts, item_kinds, columns, strict=True):
@@ -284,7 +290,7 @@ class Heap:
         """Write consecutive values. Plain numbers, and repetitions of one value, are written at once."""
         if kind in (INT, FLOAT) and all(NUMBER_KINDS.get(cls) == kind for cls in set(map(type, items))):
             numbers: list[Any] = list(items)
-            if kind == FLOAT or max((abs(int(number)) for number in numbers), default=0) < MAX_WHOLE:
+            if kind == FLOAT or max(map(abs, map(int, numbers)), default=0) < MAX_WHOLE:
                 transfer.write_bytes(address, np.array(numbers, str(kind)).tobytes())
                 return
 
@@ -326,6 +332,13 @@ class Heap:
         watch = self._watches[id(original)] = read, read()
         if id(original) in self._lasting:
             self._lasting_watches.append(watch)
+
+
+def _is_stored_unchanged(kind: Kind, value: Any) -> bool:
+    """Return whether a value is a number or an array of exactly this kind, which needs no encoding."""
+    if type(value) is np.ndarray and type(kind) is types.Array:
+        return bool(value.ndim == kind.ndim and value.dtype == kind.dtype.name and value.flags.aligned)
+    return NUMBER_KINDS.get(type(value)) is kind and (kind is not INT or abs(int(value)) < MAX_WHOLE)
 
 
 def _list_attributes(instance: object, names: Iterable[str]) -> list[object]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ctypes
 from collections.abc import Callable, Sequence
-from functools import cache, partial
+from functools import partial
 from typing import Any
 
 from numba import types
@@ -16,15 +16,17 @@ from numba import types
 from ...numerics.kernels import kernel
 from .decoding import make_decoder
 from .kinds import BOOL, DEQUE, DICT, FLOAT, INT, NONE, Kind, erase_tags, get_family, walk_kinds
-from .memory import freeze, load, make_null, measure, store
+from .memory import cache_by_kind, freeze, load, make_null, measure, store
 from .rules.dict_kernels import make_dict, put_value
 
 Kernel = tuple[Callable[..., Any], tuple[Kind, ...]]  # a function, and the kinds of its arguments
 
 _C_TYPES: dict[Kind, Any] = {BOOL: ctypes.c_bool, INT: ctypes.c_int64, FLOAT: ctypes.c_double}
 
+look_up_family = cache_by_kind(get_family)
 
-@cache
+
+@cache_by_kind
 def has_references(kind: Kind) -> bool:
     """Return whether a value holds an array or a list, which has to be released."""
     return any(isinstance(part, types.Array | types.List) for part in walk_kinds(erase_tags(kind)))
@@ -35,7 +37,7 @@ def write_value(address: int, kind: Kind, value: object) -> None:
     if c_type := _find_c_type(kind):
         c_type.from_address(address).value = value
     else:
-        _compile(_build_writer, kind)(address, value)
+        _build_writer(kind)(address, value)
 
 
 def write_bytes(address: int, content: bytes) -> None:
@@ -60,14 +62,14 @@ def set_flag(address: int) -> None:
 
 def make_writer(address: int, kind: Kind) -> Callable[[Any], None]:
     """Return a function that writes a number, an array or a tuple of these."""
-    return partial(_compile(_build_writer, kind), address)
+    return partial(_build_writer(kind), address)
 
 
 def read_value(address: int, kind: Kind) -> Any:
     """Return a value as numba boxes it, without its tags."""
     if c_type := _find_c_type(kind):
         return c_type.from_address(address).value
-    return _compile(_build_reader, kind)(address)
+    return _build_reader(kind)(address)
 
 
 def make_reader(address: int, kind: Kind) -> Callable[[], Any]:
@@ -75,18 +77,18 @@ def make_reader(address: int, kind: Kind) -> Callable[[], Any]:
     if kind == NONE:
         return lambda: None
     decode = make_decoder(kind)
-    read = _compile(_build_reader, kind)
+    read = _build_reader(kind)
     return lambda: decode(read(address))
 
 
 def copy_value(address: int, kind: Kind, source: int) -> None:
     """Write a further reference to the value at another address."""
-    _compile(_build_copier, kind)(address, source)
+    _build_copier(kind)(address, source)
 
 
 def erase_values(address: int, kind: Kind, count: int) -> None:
     """Release some consecutive values, and leave zeros."""
-    _compile(_build_eraser, kind)(address, count)
+    _build_eraser(kind)(address, count)
 
 
 def build_container(
@@ -102,24 +104,28 @@ def build_container(
         max_length: The maximal length of a deque.
         is_read_only: Whether a change of the container is a stop.
     """
-    build = {DICT: _build_dict_writer, DEQUE: _build_deque_writer}.get(get_family(kind), _build_list_writer)
-    _compile(build, kind)(address, columns[0], columns[-1], count, max_length, is_read_only)
+    build = {DICT: _build_dict_writer, DEQUE: _build_deque_writer}.get(look_up_family(kind), _build_list_writer)
+    build(kind)(address, columns[0], columns[-1], count, max_length, is_read_only)
 
 
-@cache
+@cache_by_kind
 def _find_c_type(kind: Kind) -> Any:
     return _C_TYPES.get(erase_tags(kind))
 
 
-@cache
-def _compile(build: Callable[[Kind], Kernel], kind: Kind) -> Callable[..., Any]:
-    """Return a kernel that takes its arguments as they are declared, without numba's look at their types."""
-    function, signature = build(erase_tags(kind))
-    dispatcher = kernel(function).machine_code  # type: ignore[attr-defined]  # of `Compiled`
-    entry: Callable[..., Any] = dispatcher.compile(signature)
-    return entry
+def _compile_once(build: Callable[[Kind], Kernel]) -> Callable[[Kind], Callable[..., Any]]:
+    """Make a builder return machine code, which takes its arguments as declared, without numba's look at the types."""
+
+    def compile_kernel(kind: Kind) -> Callable[..., Any]:
+        function, signature = build(erase_tags(kind))
+        dispatcher = kernel(function).machine_code  # type: ignore[attr-defined]  # of `Compiled`
+        entry: Callable[..., Any] = dispatcher.compile(signature)
+        return entry
+
+    return cache_by_kind(compile_kernel)
 
 
+@_compile_once
 def _build_writer(kind: Kind) -> Kernel:
     def write_value(address: int, value: object) -> None:
         store(address, kind, value)
@@ -127,6 +133,7 @@ def _build_writer(kind: Kind) -> Kernel:
     return write_value, (INT, kind)
 
 
+@_compile_once
 def _build_reader(kind: Kind) -> Kernel:
     def read_value(address: int) -> object:
         return load(address, kind)
@@ -134,6 +141,7 @@ def _build_reader(kind: Kind) -> Kernel:
     return read_value, (INT,)
 
 
+@_compile_once
 def _build_copier(kind: Kind) -> Kernel:
     def copy_value(address: int, source: int) -> None:
         store(address, kind, load(source, kind))
@@ -141,6 +149,7 @@ def _build_copier(kind: Kind) -> Kernel:
     return copy_value, (INT, INT)
 
 
+@_compile_once
 def _build_eraser(kind: Kind) -> Kernel:
     size = measure(kind)
 
@@ -154,6 +163,7 @@ def _build_eraser(kind: Kind) -> Kernel:
 _CONTAINER_SIGNATURE = (INT, INT, INT, INT, INT, BOOL)  # the arguments of `build_container`, with two columns
 
 
+@_compile_once
 def _build_list_writer(kind: Kind) -> Kernel:
     item = kind.dtype
     size = measure(item)
@@ -167,6 +177,7 @@ def _build_list_writer(kind: Kind) -> Kernel:
     return write_list, _CONTAINER_SIGNATURE
 
 
+@_compile_once
 def _build_deque_writer(kind: Kind) -> Kernel:
     item = kind[0].dtype
     size = measure(item)
@@ -180,6 +191,7 @@ def _build_deque_writer(kind: Kind) -> Kernel:
     return write_deque, _CONTAINER_SIGNATURE
 
 
+@_compile_once
 def _build_dict_writer(kind: Kind) -> Kernel:
     key, item = kind[0].dtype, kind[1].dtype
     key_size, size = measure(key), measure(item)

@@ -12,7 +12,7 @@ from ..kinds import BOOL, INT, MAX_AXES, NONE, NUMBERS, Kind, describe
 from ..memory import arrange, check_writeable, get_shape, pad_axes
 from ..refusal import NotCompilable
 from ..subset import apply, listed, unwrap
-from ..terms import NOTHING, Term, as_term, call, in_order, require_equal, split, tag
+from ..terms import NOTHING, Term, as_term, call, convert, in_order, require_equal, split, tag
 from . import strided
 from .arrays import SEQUENCES, allocate, as_numeric, assign, cast_items, find_nonzero, transpose
 from .numbers import check_whole
@@ -104,7 +104,7 @@ def _read_index(a: Term, index: Term) -> _Selection:
         if part.kind == NONE:
             axes.append(None)
         elif part.kind == INT:
-            basic.append(call(wrap_index, part, next(lengths)))
+            basic.append(convert(call(wrap_index, part, next(lengths)), types.uintp))  # numba would wrap an int again
         else:
             length = next(lengths)
             if part.family != "slice":
