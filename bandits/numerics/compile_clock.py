@@ -10,6 +10,7 @@ import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
+from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
@@ -33,6 +34,16 @@ class Stopwatch:
             self._started_at = self._clock()
         else:
             self.seconds += self._clock() - self._started_at
+
+
+@dataclass
+class CachedCompilation:
+    """The wall ``seconds`` in which this process has compiled kernels that other processes can now load from disk."""
+
+    seconds: float = 0.0
+
+
+cached_compilation = CachedCompilation()
 
 
 @contextmanager

@@ -9,14 +9,17 @@ import logging
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 _log = logging.getLogger(__name__)
+
+_ON_FIRST_USE = "compiling with numba: this takes some seconds, on first use only"
+_IN_EACH_PROCESS = "compiling with numba: uncached code, such as a compiled class, takes some seconds in each process"
 
 
 @dataclass
 class Notice:
-    """A warning, logged once per process, that compilation takes long.
+    """A warning, logged once per process, that compilation takes long. Uncached code has a warning of its own.
 
     Attributes:
         wanted: Whether the warning is enabled.
@@ -25,18 +28,18 @@ class Notice:
 
     wanted: bool = True
     patience: float = 0.5
-    _start_time: float | None = None
-    _has_warned: bool = False
+    _start_times: dict[str, float] = field(default_factory=dict)  # by the text of the warning
+    _logged: set[str] = field(default_factory=set)
 
-    def compiling(self) -> None:
+    def compiling(self, can_be_cached: bool = True) -> None:
         """Note that a kernel was not in the cache."""
-        if self._has_warned or not self.wanted:
+        text = _ON_FIRST_USE if can_be_cached else _IN_EACH_PROCESS
+        if text in self._logged or not self.wanted:
             return
-        if self._start_time is None:
-            self._start_time = time.monotonic()
-        if time.monotonic() - self._start_time >= self.patience:
-            self._has_warned = True
-            _log.warning("compiling with numba: this takes some seconds, on first use only")
+        start_time = self._start_times.setdefault(text, time.monotonic())
+        if time.monotonic() - start_time >= self.patience:
+            self._logged.add(text)
+            _log.warning(text)
 
     @contextmanager
     def only_if(self, wanted: bool) -> Iterator[None]:
