@@ -252,11 +252,13 @@ class _Dispatcher:
 
         self._resources: Mapping[str, float] = {}
         self._polled_at = -_POLL_S
-        self._cores: int | None = None
         self._lacking_gpus: set[float] = set()  # requests that the user was told about
 
     def watch_resources(self) -> None:
-        """Tell the driver how many GPUs and cores Ray has, at first and after each change."""
+        """Tell the driver Ray's GPUs after each change, and Ray's cores at each poll.
+
+        After each message, the driver asks its queue for tasks. A task that runs late can release further tasks.
+        """
         if time.monotonic() - self._polled_at < _POLL_S:
             return
         earlier_gpus = self._resources.get("GPU", 0.0)
@@ -264,10 +266,7 @@ class _Dispatcher:
         self._polled_at = time.monotonic()
         if (gpus := self._resources.get("GPU", 0.0)) != earlier_gpus:
             self._outbox.send(GpuCount(gpus))
-        cores = int(self._resources.get("CPU", 0))
-        if cores != self._cores:
-            self._cores = cores
-            self._outbox.send(cores)
+        self._outbox.send(int(self._resources.get("CPU", 0)))
 
     def store_job(self, job: PackedJob) -> None:
         """Keep a job for its tasks, or drop the job."""
