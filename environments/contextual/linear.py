@@ -39,6 +39,7 @@ from bandits.numerics.kernels import FEW_LANES, argmax, exp, inner_products, inv
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Context, FloatArray, IntArray, Problem
 
+from .._idle_parameters import warn_if_set
 from .._labels import Axes, resolve_labels
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import validate_noise_levels
@@ -128,6 +129,10 @@ class Linear(Arms):
         self._shared = shared
         self._shape = (d, 1 if shared else n_arms, streams.size)
         self.theta, norm = _build_parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm, support)
+        if parameter is not None:
+            warn_if_set("parameter_norm", parameter_norm, 1.0, "on a given theta", "scale theta itself")
+        if link == "logistic":
+            warn_if_set("sd", sd, 1.0, "on the Bernoulli rewards of the logistic link", "pass link='identity'")
         levels = validate_noise_levels(sd, n_arms) if link == "identity" else None
         super().__init__(streams, zeros((n_arms, streams.size)), levels)
         self.gaps = empty(self.means.shape)  # written in every round, as is the best arm

@@ -30,6 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, FloatArray, IntArray, Problem
 from bandits.theory.best_arm import information_needed
 
+from .._idle_parameters import warn_if_set
 from .._labels import Axes, align_parameters
 from ..stochastic._arms import Arms
 from ._votes import fit_ratings
@@ -130,6 +131,8 @@ class Duels(Arms):
                 "votes)."
             )
 
+        if n_options is None:
+            warn_if_set("spread", spread, 100.0, "on given ratings, wins or votes", "pass n_options in their place")
         if data is not None:
             ratings, self.note = fit_ratings(data, digest)
         if wins is not None:

@@ -181,7 +181,7 @@ def test_gossip_lies_between_independent_and_centralised_learners():
 @pytest.mark.parametrize("rewards", ["bernoulli", "gaussian"])
 def test_isolated_ucb_plays_as_independent_copies_of_ucb_alpha(rewards):
     """Two implementations that share no loop. The scale is the range of rewards, or twice their standard deviation."""
-    team = TEAM.with_parameters(rewards=rewards, sd=0.5)
+    team = TEAM.with_parameters(rewards=rewards, sd=0.5 if rewards == "gaussian" else 1.0)
 
     isolated, _, _ = play_team(agent("isolated_ucb"), team)
     copies, _, _ = play_team(agent("ucb_alpha", alpha=4, scale=1), team)
