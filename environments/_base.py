@@ -29,3 +29,11 @@ class FromTable(BaseEnvironment):
 
     def _add_to_note(self, *sentences: str | None) -> None:
         self.note = " ".join(filter(None, (self.note, *sentences))) or None
+
+
+def add_log_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Add the digest of a log. Each record in the default column ``action`` is one arm, as in a named column."""
+    resolved = add_digest({"action": "action", **parameters})
+    if "action" not in parameters:
+        del resolved["action"]
+    return resolved

@@ -265,6 +265,7 @@ CALLS: dict[
     "simulation.wrappers.shuffled_arms": {"Shuffled.__init__": (".playing:shuffled", 3, "ndarray")},
     "io.store.parts": {"Rows.__init__": {"sealed": "checksummed"}},
     "io.tables.files": {"add_digest": _GIVEN},
+    "environments._base": {"add_log_digest": _GIVEN},
 }
 
 ATTRIBUTES = {  # by today's module: today's name, or the address of an adapter that gets the object and gives the value

@@ -25,7 +25,7 @@ from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from .._base import FromTable
+from .._base import FromTable, add_log_digest
 from ..contextual._click_logs.replay import Replay
 from ._pages import LIMITS, read_page_log
 
@@ -48,6 +48,7 @@ class LoggedPages(FromTable):
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
     """
 
+    resolve = staticmethod(add_log_digest)
     examples = ({"data": "shop_like"},)
     regret_unknown = True
     note = (

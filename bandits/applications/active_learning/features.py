@@ -31,6 +31,8 @@ def extract_features(
         selected: The columns that the user chose.
         categories: Whether a chosen column may be categorical. Each category but the first gives a 0/1 feature.
     """
+    if selected is not None:
+        selected = table.find_features(selected)
     considered = candidates if selected is None else selected
     text_names = text_columns(table, considered)
     categorical = [name for name in text_names if categories and _holds_categories(table.column(name))]

@@ -15,6 +15,7 @@ from ...io.tables.alignment import get_index
 from ...io.tables.file_formats.logs import tabulate_feedback
 from ...io.tables.files import is_file, read_log_table
 from ...io.tables.frames import convert_to_pandas, is_frame
+from ...io.tables.nested import flatten_columns, list_nested_columns
 from ...io.tables.sparse_files import has_events, read_events
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray, IntArray
@@ -138,7 +139,7 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     if isinstance(data, str) and parameters.get("encoder"):
         events = read_events(data)
     if events is None:
-        table = read_log_table(data, None, parameters.get("decimal"), parameters.get("features"))
+        table = read_log_table(data, None, parameters.get("decimal"), parameters.get("features"), about["action"])
     else:
         table = events.table
 
@@ -154,9 +155,12 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     names = _list_context_columns(rows)
     frame = convert_to_pandas(data) if is_frame(data) else None
     if frame is not None and len(frame) == len(rows):  # a rule may ask for the text "007"
+        frame = flatten_columns(frame, list_nested_columns(frame))
         raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]
     else:
         raw = rows.assign(**{name: table.as_written(name) for name in rows.columns if _holds_codes(table, name)})
+    records = {name: cells for name, cells in table.nested.items() if set(table.list_fields(name)) <= set(rows)}
+    raw = raw.assign(**records)  # a rule may ask for row["context"]["age"]
 
     contexts: FloatArray | SparseRows | None = table.matrix(names) if names else None
     if events is not None:

@@ -16,6 +16,7 @@ from ...errors import BadParameter
 from ...io.tables.encoders import name_encoder
 from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.hashing import hash_table_rows
+from ...io.tables.nested import flatten_columns, list_fields, list_nested_columns
 from ...numerics.sparse_rows import ENTRY, Entries, SparseRows, is_scipy
 from ...problem import Preparation
 from ...protocol import FloatArray, Problem
@@ -220,6 +221,8 @@ class Rows:
     def _as_columns(self, requests: Any) -> Mapping[str, Sequence[Any]] | None:
         """Return the columns of a data frame or a list of dicts under the policy's names; None for other inputs."""
         if is_frame(requests):
+            if not self._columns.keys() <= set(requests.columns):
+                requests = flatten_columns(requests, list_nested_columns(requests, whole=self._columns))
             names = self._match_names({name: name for name in requests.columns})
             if self._columns.keys() <= names.keys():
                 return {name: _get_cells(requests[names[name]]) for name in self._columns}
@@ -240,10 +243,10 @@ class Rows:
         return {name: [row[name] for row in rows] for name in self._columns}
 
     def _match_names(self, cells: dict[Any, Any]) -> dict[Any, Any]:
-        """Add cells under the policy's names, where these differ only in letter case, spaces or underscores."""
+        """Add cells under the policy's names, if these are nested, or differ in case, spaces or underscores."""
         if self._columns.keys() <= cells.keys():
             return cells
-        by_folded_name = {_fold_name(name): value for name, value in cells.items()}
+        by_folded_name = {_fold_name(name): value for name, value in (*list_fields(cells), *cells.items())}
         matched = {
             name: by_folded_name[_fold_name(name)] for name in self._columns if _fold_name(name) in by_folded_name
         }

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from ...errors import BadParameter
+from ...errors import BadParameter, warn_at_caller
 from ...protocol import FloatArray, IntArray
 from .cells import is_missing, parse_numbers, quote_cell
 from .columns import MOST_CHOICES, clean_columns, is_lists, is_words
 from .size import check_size
 from .sparse_columns import SparseColumn
-from .times import list_time_readings, parse_times
+from .times import list_time_readings, parse_iso_dates, parse_times
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -60,6 +60,7 @@ class Table:
         labels: For numeric columns parsed from text, a function that recovers the text for `as_written` on demand.
         schema: Roles of columns that the file declares.
         sparse: Further columns, which are 0 in most rows, and which `with_columns` moves into the frame.
+        nested: The original records of the nested columns, whose fields are in the frame.
     """
 
     name: str
@@ -71,6 +72,7 @@ class Table:
     labels: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
     schema: Schema = field(default_factory=Schema)
     sparse: Mapping[str, SparseColumn] = field(default_factory=dict)
+    nested: Mapping[str, Any] = field(default_factory=dict)
 
     def __len__(self) -> int:
         return len(self.frame)
@@ -143,6 +145,22 @@ class Table:
             )
         raise BadParameter(f"{self.name} has no column {quote_cell(name)}: it has {names}")
 
+    def find_features(self, names: Iterable[str]) -> list[str]:
+        """Return the frame's spellings of some columns. The name of a nested column stands for all its fields."""
+        found = []
+        for name in names:
+            try:
+                found.append(self.find(name))
+            except BadParameter:
+                if not (fields := self.list_fields(name)):
+                    raise
+                found += fields
+        return found
+
+    def list_fields(self, name: str) -> list[str]:
+        """Return the columns that hold the fields of a nested column."""
+        return [column for column in self.frame.columns if column.casefold().startswith(f"{name}.".casefold())]
+
     def label_column(self, name: str | None, what: str) -> str:
         """Return the label column: ``name``, or else the format's own. ``what`` describes the labels in messages."""
         name = self.schema.label if name is None else name
@@ -181,6 +199,7 @@ class Table:
             self,
             frame=select(self.frame),
             written={name: select(column) for name, column in self.written.items()},
+            nested={name: select(column) for name, column in self.nested.items()},
             labels={name: partial(lambda read: select(read()), read) for name, read in self.labels.items()},
             sparse={name: column.select_rows(wanted, renumbered) for name, column in self.sparse.items()},
         )
@@ -188,7 +207,7 @@ class Table:
     def numbers(
         self, name: str, what: str = "features", *, whole: bool = False, empty: float | None = None
     ) -> FloatArray:
-        """Return a column as finite numbers, 1 for yes and 0 for no.
+        """Return a column as finite numbers, 1 for yes and 0 for no. As features, ISO dates count as times.
 
         Args:
             name: Name of the column.
@@ -201,6 +220,14 @@ class Table:
 
         column = self.column(name)
         location = f"{self.name}: column {quote_cell(name)}"
+        if what == "features" and (dates := parse_iso_dates(column)) is not None:
+            column = dates
+        if isinstance(column.dtype, np.dtypes.DateTime64DType) and column.hasnans:
+            warn_at_caller(
+                f"{location} has empty cells, which count as a time so long ago that the other dates hardly differ: "
+                "fill in these dates, or leave the column out"
+            )
+
         if is_words(column):
             decimal = None
             unclear = _find_ambiguous_cell(column) if whole else None
@@ -259,7 +286,8 @@ class Table:
             raise BadParameter(
                 f"{self.name} has no column of numbers to use as features: add one, such as an embedding"
             )
-        return standardise_columns(np.concatenate([self.vectors(name) for name in names], axis=1), self.name)
+        vectors = [self.vectors(name) for name in self.find_features(names)]
+        return standardise_columns(np.concatenate(vectors, axis=1), self.name)
 
     def times(self, name: str) -> Any:
         """Return a column as pandas times; None if the column holds no times."""

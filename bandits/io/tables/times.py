@@ -21,6 +21,7 @@ WEEKDAYS = tuple(calendar.day_name)
 MONTHS = tuple(calendar.month_name)[1:]
 UNIX_TIME_RANGE = 9.5e8, 4.1e9  # the years 2000 to 2100, in Unix time
 SERIAL_DAY_RANGE = 36_526, 54_789  # the years 2000 to 2050, in the serial days of spreadsheets
+ISO_DATE = re.compile(r"\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?P<zone>Z|[+-]\d\d(?::?\d\d)?)?)?")
 TIMESTAMP_NAME = re.compile(r"time|date|stamp|epoch|_at$|^ts$", re.IGNORECASE)
 DATE_NAME = re.compile(
     r"(^|(?<!per) )(date|datetime|day|week|month|time|timestamp|at|datum|tag|fecha|d[ií]a|data|jour)$|^date "
@@ -55,6 +56,26 @@ def parse_times(column: pd.Series) -> Any:
         cell = column[readings[0].notna() & (readings[0] != readings[1])].iloc[0]
         raise UnreadableTimes(column.name, f"{cell}: is the day first, or the month?")
     return readings[0] if readings else None
+
+
+def parse_iso_dates(column: pd.Series) -> pd.Series | None:
+    """Return texts such as 2026-03-31 or 2026-03-31T14:30Z as the times of a Parquet file; None for other columns."""
+    import pandas as pd
+
+    if pd.api.types.infer_dtype(column) != "string":
+        return None
+    dates = []
+    has_zones = False
+    for cell in column.dropna().unique():
+        if match := ISO_DATE.fullmatch(cell):
+            dates.append(cell)
+            has_zones |= bool(match["zone"])
+        elif not is_missing(cell):
+            return None
+    try:
+        return pd.to_datetime(column.where(column.isin(dates)), format="ISO8601", utc=has_zones) if dates else None
+    except ValueError:  # such as 2026-02-30
+        return None
 
 
 def list_time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Series]:

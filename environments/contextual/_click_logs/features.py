@@ -50,7 +50,7 @@ def select_features(
     columns: dict[str, list[FloatArray]] = {}
     left_out: dict[str, str | None] = {}
     takes_all = asks_for_all(log, requested)
-    names = other_columns if requested is None or takes_all else map(log.find, requested)
+    names = other_columns if requested is None or takes_all else log.find_features(requested)
     for name in names:
         column = log.column(name)
         reason = explain_exclusion(log, name, reward, takes_all=takes_all) if requested is None or takes_all else None

@@ -69,7 +69,7 @@ def read_hashed_log(
         features = tuple(name for name in reasons if name not in left_out)
         model_features = None
     else:
-        features = tuple(map(table.find, features))
+        features = tuple(table.find_features(features))
         model_features = features
 
     without_times = [name for name in features if table.times(name) is None]

@@ -2,6 +2,7 @@
 
 - Numbers, also within lists, get mean 0 and standard deviation 1. Yes and no count as 1 and 0.
 - A missing number becomes the mean of its column, and gets an indicator.
+- A date is a number. So is an ISO date in a text, unless the column's dates repeat like categories.
 - A category is an indicator, 0 or 1. Standardising would turn a rare category into a huge number. More than 1,000
   categories are hashed into 256 indicators.
 - A multi-label column, such as "comedy|drama", has an indicator for each label (multi-hot).
@@ -32,7 +33,9 @@ from bandits.io.tables.frames import compute_digest
 from bandits.io.tables.hashing import BUCKETS, HASHING, hash_texts, hash_to_bucket
 from bandits.io.tables.identifiers import find_numeric_ids
 from bandits.io.tables.label_sets import find_separator, read_labels, split_cell
+from bandits.io.tables.nested import list_nested_columns
 from bandits.io.tables.table import YES, Table, as_text, standardise_columns
+from bandits.io.tables.times import parse_iso_dates
 from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import FloatArray
 from bandits.text.wording import join_first_names
@@ -87,7 +90,7 @@ def add_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
     table = read_table(resolved["data"], resolved["digest"], resolved.get("decimal"))
     features, categories, text = (_get_column_names(resolved, name) for name in ("features", "categories", "text"))
-    names = [*map(table.find, features)]
+    names = table.find_features(features)
     if not names and "label" in resolved:
         names = table.others(resolved["label"])
     elif not names and resolved.get("labels"):
@@ -158,6 +161,27 @@ def _check_named_columns(table: Table, names: Sequence[str], encoding: Encoding)
             )
     if encoding.text and encoding.encoder is None:
         raise BadParameter("text needs an encoder, such as encoder='sentence-transformers/all-MiniLM-L6-v2'")
+
+
+def convert_dates(table: Table, names: Sequence[str], encoding: Encoding) -> tuple[Table, str | None]:
+    """Return the table with times in place of ISO dates that are neither categories nor texts, and a note on these."""
+    if encoding.encoder == HASHING:
+        return table, None
+    declared = {*map(table.find, encoding.categories), *table.schema.categories, *table.sparse}
+    dates = [name for name in names if name not in declared and _holds_distinct_dates(table, name)]
+    if dates and encoding.encoder is not None:
+        texts = find_text_columns(table, names, encoding)
+        dates = [name for name in dates if name not in texts]
+    if not dates:
+        return table, None
+
+    frame = table.frame.assign(**{name: parse_iso_dates(table.column(name)) for name in dates})
+    return replace(table, frame=frame), f"Dates taken as numbers: {join_first_names(dates, 'and')}."
+
+
+def _holds_distinct_dates(table: Table, name: str) -> bool:
+    """Return whether a column has ISO dates as texts, which do not repeat like categories."""
+    return parse_iso_dates(table.column(name)) is not None and not _are_categories(read_words(table, name))
 
 
 def find_categorical_columns(
@@ -293,6 +317,11 @@ def _holds_words(table: Table, name: str) -> bool:
     column = table.column(name)
     if is_lists(column) or not is_words(column):
         return False
+    if list_nested_columns(column.to_frame()):
+        raise BadParameter(
+            f"{table.name}: column '{name}' is nested, but stays whole under a pin or beside a nested category: leave "
+            "the column out of features, or flatten the table with pandas.json_normalize"
+        )
     cells = [str(cell) for cell in column.dropna().unique()]
     if all(cell.lower() in YES for cell in cells):
         return False
@@ -384,6 +413,7 @@ def find_text_columns(table: Table, names: Sequence[str], encoding: Encoding) ->
     if len(words) == 1:
         return words
     free_text = [name for name in words if not _are_categories(read_words(table, name), MOST_CHOICES)]
+    free_text = [name for name in free_text if not _holds_distinct_dates(table, name)] or free_text
     if len(free_text) == 1:
         return free_text
     if not words:

@@ -31,6 +31,7 @@ from .features import (
     Encoding,
     Standardise,
     assemble_contexts,
+    convert_dates,
     find_categorical_columns,
     find_separators,
     find_text_columns,
@@ -71,7 +72,7 @@ def choose_feature_columns(
     table: Table, labels: Sequence[str], features: Sequence[str], encoding: Encoding
 ) -> tuple[list[str], str | None]:
     """Return the ``features``, or by default all columns but the labels and identifiers, and a note on identifiers."""
-    if names := list(dict.fromkeys(map(table.find, features))):
+    if names := list(dict.fromkeys(table.find_features(features))):
         if leaked_labels := [name for name in labels if name in names]:
             raise ValueError(f"'{leaked_labels[0]}' is the label, which an agent must not see: remove it from features")
         return names, None
@@ -96,8 +97,17 @@ def make_table_features(
     table = table.with_columns(name for name in names if name in table.sparse and table.sparse[name].holds_codes)
     sparse = [table.sparse[name] for name in names if name in table.sparse]
     n_nonzeros = sum(len(column.rows) for column in sparse)
-    if form is None and not encoding.shape and not is_cheap_to_write_out(len(table), len(sparse), n_nonzeros):
-        form = "sparse"
+    if not encoding.shape and not is_cheap_to_write_out(len(table), len(sparse), n_nonzeros):
+        return _encode_table(table, names, encoding, intercept, form or "sparse")  # a sparse table hashes its dates
+
+    table, note = convert_dates(table, names, encoding)
+    features = _encode_table(table, names, encoding, intercept, form)
+    return features._replace(note=" ".join(filter(None, (features.note, note))) or None)
+
+
+def _encode_table(
+    table: Table, names: Sequence[str], encoding: Encoding, intercept: bool, form: str | None
+) -> Features:
     if _is_sparse(encoding, form):
         table = table.with_columns((*encoding.categories, *encoding.text))
     else:
