@@ -130,7 +130,7 @@ def parse_labels(assignments: Sequence[str], log: Log | NeuralLog, over: str) ->
 
     view = log if isinstance(log, Log) else log._view_all()
     cells = (*view._round_labels().cells, *view._view(over, None).cells)
-    log_names = {name for info in cells for kind in ("agent", "environment") for name in info.list_names(kind)}
+    log_names = {name for info in cells for kind in ("agent", "environment") for name in info.list_further_names(kind)}
 
     labels = {}
     for text in assignments:

@@ -14,6 +14,7 @@ from ...numerics.arrays import FloatArray
 from ...text.labels import shorten_labels
 from .cells import CellInfo
 from .families import arrange_sweep, describe_omitted_environments, make_value_index
+from .mixed_code import describe_mixed_code
 from .partial_means import describe_partial_means
 from .records import BandKind, Records
 from .running_time import list_timing_caveats, select_timed_cells
@@ -52,13 +53,13 @@ def curves(
         raise NotLogged(log.why_empty())
     column = log.column(column)
 
-    notes = describe_partial_means(log, column if against else "", at)
+    notes = describe_partial_means(log, column if against else "", at) + describe_mixed_code(log)
     points = {}
     if against is None:
         index = pd.Index(np.unique(np.concatenate([cell.checkpoints for cell in log.cells])), name="t")
         for cell in log.cells:
             heights = _read_band(log, cell, column, band)
-            points[cell.environment, cell.agent] = dict(zip(cell.checkpoints, heights, strict=True))
+            points[cell.get_label("environment"), cell.agent] = dict(zip(cell.checkpoints, heights, strict=True))
     else:
         values, rows = arrange_sweep(log.cells, against)
         notes += describe_omitted_environments(log.cells, rows, against)

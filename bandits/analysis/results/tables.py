@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from ...errors import UnknownName
 from ...registry import lookup
 from ...text.html import Html, html, join_html
-from ...text.labels import add_prefix, round_labels, shorten_paths
+from ...text.labels import add_prefix
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
@@ -157,13 +157,12 @@ def _format_extra_column(summary: Summary, name: str, heading: str, factor: floa
 
 
 def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
-    """Format `Log.pivot` as one table for each environment; ``what`` describes the means in the title."""
-    titles = shorten_paths(pivot.index.get_level_values(0))
+    """Format `pivot_for_print` as one table for each environment; ``what`` describes the means in the title."""
     parameter = re.sub(r"\b(of\.)+", "", pivot.columns.name)
     return [
         TextTable(
-            f"{titles[environment]}   {what}, by {parameter}",
-            [pivot.index.names[1], *round_labels(map(str, pivot.columns)).values()],
+            f"{environment}   {what}, by {parameter}",
+            [pivot.index.names[1], *map(str, pivot.columns)],
             [[str(agent), *map(number, row)] for (_, agent), row in zip(rows.index, rows.to_numpy(), strict=True)],
         )
         for environment, rows in pivot.groupby(level=0, sort=False)

@@ -43,7 +43,11 @@ class LogView(Records):
         cells = average_instances(self.cells, parameters)
         if cells is None:
             return self
-        family = {instance.environment: cell.environment for cell in cells for instance in expand_instances([cell])}
+        family = {
+            instance.environment: cell.get_label("environment")
+            for cell in cells
+            for instance in expand_instances([cell])
+        }
         all_cells = [replace(cell, environment=family.get(cell.environment, cell.environment)) for cell in self._whole]
         return self._with_cells(cells, all_cells)
 

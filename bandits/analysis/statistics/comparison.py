@@ -252,7 +252,7 @@ def compare_samples(
 
     return [
         Comparison(
-            environment=environment,
+            environment=str(environment),
             t=t,
             at_horizon=t == horizon,
             column=column,

@@ -147,6 +147,9 @@ class RunRecord:
     warnings = _Entry[dict[str, list[str]]]("warnings", {})  # by cell: see `bandits.doubts`
     differences = _Entry[Sequence[str]]("differences", ())  # between parts or nodes: see `list_differences`
 
+    # Labels
+    titles = _Entry[Sequence[str]]("titles", ())  # as typed, without the values of sweeps
+
     # Hardware
     machine = _Entry[Mapping[str, Any]]("machine", {})
     backend = _Entry[str | None]("backend", None)

@@ -71,6 +71,13 @@ def test_ablation_has_its_own_curve_against_the_cost(play, grid, legend):
     assert [text.get_text() for text in drawn.get_texts()] == legend
 
 
+@pytest.mark.parametrize(("titles", "legend"), [(["A", "A (big)"], ["A", "A (big)"]), (["r = 1", "r = 4"], ["mine"])])
+def test_titles_name_the_curves_against_the_cost_unless_they_state_its_values(play, titles, legend):
+    trials = [trial("fit", options={"rank": rank}).named(title) for rank, title in zip((1, 4), titles, strict=True)]
+    (drawn,) = draw_quality(play(trials)).legends
+    assert [text.get_text() for text in drawn.get_texts()] == legend
+
+
 def test_verdict_says_that_it_has_taken_the_best_setting(play):
     base = trial("fit", method="base")
     log = play([base, *(trial("fit", options={"rank": rank}) for rank in (1, 2, 4))], against=[base])

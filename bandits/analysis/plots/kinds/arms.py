@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ....errors import BadParameter, NotLogged
+from ....text.labels import join_labels
 from ...results.cells import by_environment
 from ...results.views import LogView
 from ..bands import compute_band, draw_bands, format_band_title
@@ -43,10 +44,10 @@ def draw_arms(run_log: LogView, column: str, log: str, band: str) -> Figure:
     names = [f"{noun} {arm}" for arm in range(max_arms)]
     environments = list(by_environment(cells))
     if len(environments) > 1:
-        titles = [f"{cell.agent} on {cell.environment}" for cell in cells]
+        titles = [join_labels(cell.get_label("agent"), " on ", cell.get_label("environment")) for cell in cells]
         notes = []
     else:
-        titles = [cell.agent for cell in cells]
+        titles = [cell.get_label("agent") for cell in cells]
         notes = environments
     grid = Grid.of(titles, names)
 

@@ -93,7 +93,7 @@ def has_many_bounds(run_log: Log) -> bool:
 def _name_panel(cell: CellInfo) -> str:
     """Return the name of a cell's panel: the family of instances, or else the environment's registered name."""
     if cell.instances or cell.own_bounds:
-        return cell.environment
+        return cell.get_label("environment")
     return cell.environment_name
 
 

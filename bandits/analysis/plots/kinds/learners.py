@@ -9,6 +9,7 @@ import numpy as np
 
 from ....errors import NotLogged
 from ....numerics.arrays import FloatArray
+from ....text.labels import join_labels
 from ....text.wording import count
 from ...results.cells import CellInfo, by_environment, expand_instances
 from ...results.log import Log
@@ -96,10 +97,12 @@ def draw_learner_curves(
 
     groups = by_environment(cells)
     if len(groups) == 1:
-        titles = {cell.key: cell.agent for cell in cells}
+        titles = {cell.key: cell.get_label("agent") for cell in cells}
         notes = list(groups)
     else:
-        titles = {cell.key: f"{cell.agent} on {cell.environment}" for cell in cells}
+        titles = {
+            cell.key: join_labels(cell.get_label("agent"), " on ", cell.get_label("environment")) for cell in cells
+        }
         notes = []
     n_bandits = 1 + max(max(cell.assignment, default=0) for cell in cells)
     names = [f"bandit {m}" for m in range(n_bandits)]

@@ -10,8 +10,8 @@ import numpy as np
 from ....errors import NotLogged
 from ...results.cells import CellInfo, by_environment, varied
 from ...results.coordinates import Coordinate
-from ...results.families import families, format_sweep_values
-from ...results.family_rule import label_families
+from ...results.families import describe_titles, families, format_sweep_values
+from ...results.family_rule import have_one_title, label_families
 from ...results.grouping import group_by
 from ...results.log import Log
 from ...results.partial_means import describe_partial_means
@@ -123,6 +123,7 @@ def _draw_communication(
     notes = describe_partial_means(selection)
     if against is not None:
         notes.append(f"Curves run along {against}, whose values stand at their ends")
+        notes += describe_titles(cells, against)
     if not get_style().titled:
         line_cells = [cell for cell in cells if uncounted_reasons[cell.key]]
         notes += list(dict.fromkeys(f"{cell.agent} is a line ({uncounted_reasons[cell.key]})" for cell in line_cells))
@@ -149,6 +150,11 @@ def _group_into_series(cells: Sequence[CellInfo], uncounted_reasons: Mapping[str
 
         coordinate = Coordinate("agent", parameter)
         for label, family in label_families(agent_cells, coordinate, "agent"):
+            if not have_one_title(family, "agent"):
+                series += [_make_single_series(cell, None) for cell in family if cell.title_of("agent")]
+                family = [cell for cell in family if not cell.title_of("agent")]
+            if not family:
+                continue
             family.sort(key=coordinate.read)
             values = [f"{coordinate.read(cell):g}" for cell in family]
             label = f"{label}, {parameter} = {values[0]} to {values[-1]}" if len(family) > 1 else family[0].agent

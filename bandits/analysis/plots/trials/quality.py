@@ -13,9 +13,10 @@ from ....simulation.declaring.values import format_for_label
 from ....text.labels import as_call
 from ....text.numbers import count_text, number
 from ...results.coordinates import is_number, make_value_key
+from ...results.family_rule import hide_values
 from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
-from ...results.trials.claims import get_method_name, group_by_task
+from ...results.trials.claims import get_method_name, get_shown_name, group_by_task
 from ...results.trials.summaries import direction, find_primary_metric
 from ...results.trials.variants import Variant, flatten_parameters, name_task, name_variants
 from ..style import line_style, marker, plain_text, wrap_text
@@ -211,7 +212,12 @@ def _name_curves(variants: Sequence[Variant]) -> list[str]:
     budgets = len(group_by_task(variants))
     if budgets > 1 and len(variants) == budgets * len(set(names)) and len(set(names)) <= _MAX_CURVES:
         return names
-    return [get_method_name(variant) for variant in variants]
+
+    alike = group_by(variants, lambda variant: (get_method_name(variant), hide_values(get_shown_name(variant))))
+    for (method, _), group in alike.items():  # "DDIM 10" and "DDIM 20" are points of their method's curve
+        title, *others = set(map(get_shown_name, group))
+        labels |= {variant.key: method if others else title for variant in group}
+    return [labels[variant.key] for variant in variants]
 
 
 def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> list[float]:

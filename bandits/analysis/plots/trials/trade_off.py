@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ...results.trial_log import NeuralLog
-from ...results.trials.claims import get_method_name, group_by_task
+from ...results.trials.claims import get_shown_name, group_by_task
 from ...results.trials.summaries import direction
 from ..style import line_style, marker, plain_text
 
@@ -45,7 +45,7 @@ def draw_trade_off(log: NeuralLog, subfigure: Any = None) -> Figure:
             continue
         x, y = (log.variant_values(variant, metric).summary(0.95, "t") for metric in metrics)
         bars = {"xerr": _compute_error_bars(x), "yerr": _compute_error_bars(y), "elinewidth": 1, "linestyle": ""}
-        label = plain_text(get_method_name(variant))
+        label = plain_text(get_shown_name(variant))
         axis.errorbar(x["mean"], y["mean"], color=line_style(i)["color"], label=label, **marker(i), **bars)
 
     x_label, y_label = (plain_text(f"{metric} ({direction(metric, variants)} is better)") for metric in metrics)

@@ -19,7 +19,7 @@ from ..cells import CellInfo
 from ..grouping import group_by
 from ..records import BandKind, band_of
 from ..results_table import METHODS_BY_TASKS, Result, ResultsTable, table
-from ..stored_warnings import list_warnings
+from ..stored_warnings import list_cell_warnings
 from .claims import group_by_task
 from .data_names import DATA_DIGESTS, SUBSET_MARK
 from .metric_log import MetricCell, MetricLog, choose_metrics
@@ -74,7 +74,7 @@ def tabulate_trials(
         results = _add_note(results, f"Failed: {join_first_names(failed, 'and')}.")
     if any(trial.control for trial in log.trials):
         results = _add_note(results, "Controls are not ranked.")
-    return replace(results, warnings=list_warnings(log))
+    return replace(results, warnings=list_cell_warnings(log))
 
 
 def _view_tasks(log: TrialRecords, column: str | None, at: int | None) -> MetricLog:

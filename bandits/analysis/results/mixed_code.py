@@ -1,0 +1,59 @@
+"""The warning on runs that are read together, but have played different code of one of the user's classes."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from itertools import product
+
+from ...io.plugins.secret_digests import are_digests_equal
+from ...io.store.run_entries import DefinitionEntry
+from ...io.store.run_folder import RunFolder
+from .records import Records
+
+
+def describe_mixed_code(log: Records) -> list[str]:
+    """Return a line for each class whose recorded code differs between the runs of a log's cells."""
+    return compare_recorded_code(log.folders, (key for cell in log.cells for key in cell.list_logged_keys()))
+
+
+def compare_recorded_code(folders: Sequence[RunFolder], keys: Iterable[str]) -> list[str]:
+    """Return the lines of `describe_mixed_code` for the cells or trials with these keys."""
+    if len(folders) < 2:
+        return []
+    shown = set(keys)
+    versions = {}
+    definitions: dict[tuple[str, str], dict[str, list[DefinitionEntry]]] = defaultdict(dict)
+    for folder in folders:
+        record = folder.read_record()
+        versions[folder.place] = [record.versions.get(name) for name in ("bandits", "python")]
+        for entry in record.user_code:
+            if shown.intersection(entry["cells"]):
+                definitions[entry["kind"], entry["name"]].setdefault(folder.place, []).append(entry)
+
+    lines = []
+    for (_, name), entries in definitions.items():
+        first, *others = entries
+        for other in others:
+            pairs = product(entries[first], entries[other])  # a resumed run may list several equivalent states
+            verdicts = {_is_same_code(*pair, has_same_versions=versions[first] == versions[other]) for pair in pairs}
+            if True not in verdicts:
+                verb = "may have played" if None in verdicts else "have played"
+                lines.append(
+                    f"Warning: {first} and {other} {verb} different code of {name}. To compare one version, run the "
+                    "older study again into its folder."
+                )
+                break
+    return lines
+
+
+def _is_same_code(first: DefinitionEntry, second: DefinitionEntry, *, has_same_versions: bool) -> bool | None:
+    """Return None if the files differ, and the fingerprints cannot be compared, as between versions of Python."""
+    is_equal = None
+    if first["fingerprint"] and second["fingerprint"]:
+        is_equal = are_digests_equal(first["fingerprint"], second["fingerprint"])
+    if is_equal or (first.get("redacted") and first.get("redacted") == second.get("redacted")):
+        return True
+    if is_equal is False and has_same_versions:
+        return False
+    return True if first["sources"] == second["sources"] else None

@@ -1,0 +1,166 @@
+"""Titles, graph files, nested agents, second spellings and mixed code, in tables, figures and selections."""
+
+from __future__ import annotations
+
+import pandas as pd
+import pytest
+
+from bandits import Experiment, agent, environment, load, register_agent, run, simulate
+from bandits.analysis.results.titles import read_title
+from bandits.runs import resume
+from bandits.scheduler import Settings
+from bandits.text.labels import get_parts
+
+COINS = environment("bernoulli", means=[0.0, 1.0])
+TEAM = environment("collaborative", n_learners=4, n_bandits=1, n_arms=8)
+IN_PROCESS = Settings(debug=True)
+EDGES = {"star.txt": [(0, k) for k in range(1, 6)], "ring (0.123456789).txt": [(k, (k + 1) % 6) for k in range(6)]}
+
+
+class Waiting:
+    """On `COINS`, the regret is c."""
+
+    def __init__(self, n_arms, *, c=2):
+        self.left = c
+
+    def select_arm(self):
+        return int(self.left <= 0)
+
+    def update(self, arm, reward):
+        self.left -= 1
+
+
+def play(environments, agents):
+    return simulate(environments, agents, horizon=8, replications=2)
+
+
+def store(folder, environments, agents):
+    study = Experiment(name="names", environments=environments, agents=agents, horizon=8, replications=2)
+    return run(study, folder, settings=IN_PROCESS)
+
+
+def read_rows(log, against):
+    return {curve: row.dropna().to_dict() for (_, curve), row in log.pivot(against).iterrows()}
+
+
+def write_graphs(folder, weight=""):
+    for name, edges in EDGES.items():
+        (folder / name).write_text("".join(f"{i} {j}{weight}\n" for i, j in edges))
+    return [str(folder / name) for name in EDGES]
+
+
+@pytest.mark.parametrize(("given", "c"), [({}, 2), ({"c": 5}, 5)])
+def test_caption_states_the_value_of_a_titled_baseline(given, c):
+    log = play(COINS, [agent("ucb1", c=1), agent("ucb1", c=3), agent(Waiting, **given).named("Base")])
+    assert read_rows(log, "c")["Base"] == {1: c, 3: c}
+    assert f"Base has c={c}." in log.table("c").caption
+    assert f"Base has c={c}." in log.plot(against="c").get_label()
+
+
+def test_label_of_a_class_spares_its_titled_ablation():
+    log = play(COINS, [agent(Waiting, c=1), agent(Waiting, c=3), agent(Waiting, c=0).named("no wait")])
+    relabelled = log.relabel({"waiting": "Ours"})
+    assert relabelled.agent_labels == ["Ours(c=1)", "Ours(c=3)", "no wait"]
+    assert read_rows(relabelled, "c") == {"Ours": {1: 1, 3: 3}, "no wait": {0: 0}}
+    assert "no wait has c=0." in log.table("c").caption
+
+
+def test_titles_with_one_stem_have_their_own_rows_but_are_selected_together():
+    log = play(COINS, [agent(Waiting).named("Ours"), agent(Waiting, c=0).named("Ours (no wait)")])
+    assert read_rows(log, "c") == {"Ours": {2: 2}, "Ours (no wait)": {0: 0}}
+    assert log.select("Ours").agent_labels == ["Ours", "Ours (no wait)"]
+    assert log.relabel({"Ours": "New"}).agent_labels == ["New", "Ours (no wait)"]
+
+
+def test_folder_tells_a_typed_title_from_a_sweep_also_after_resuming(tmp_path):
+    arms = environment("gaussian", means=[0, 1]).named("Gauss")
+    swept = [arms.with_parameters(sd=sd) for sd in (1, 2)]
+    typed = [spec.named(spec.title) for spec in swept]
+    for specs, columns in ((swept, ["sd=1", "sd=2"]), (typed, ["Gauss(sd=1)", "Gauss(sd=2)"])):
+        assert store(tmp_path / "run", specs, ["ucb1"]).table().columns == columns
+        resume(tmp_path / "run", settings=IN_PROCESS, replications=3)
+        assert load(tmp_path / "run").table().columns == columns
+
+
+@pytest.mark.parametrize(
+    ("title", "sweep"), [("Beta(2, 5)", ""), ("G(n=9)", ""), ("A (sd=1)", ""), ("A (b)", "(sd=1)"), ("A", "(sigma=1)")]
+)
+def test_title_of_an_older_run_ends_before_brackets_with_parameters(title, sweep):
+    stored = {"name": "gaussian", "parameters": {"sd": 1}, "title": title + sweep}
+    assert get_parts(read_title(stored, typed=())) == (title, sweep, "")
+
+
+def test_tables_name_network_files_and_frames_keep_the_numbers(tmp_path):
+    teams = [environment("collaborative", n_bandits=1, n_arms=4, network=file) for file in write_graphs(tmp_path)]
+    log = store(tmp_path / "run", teams, ["broadcast_ucb"])
+    assert log.table().columns == [f"network={name}" for name in EDGES]
+    assert log.table("network").columns == list(EDGES)
+    assert [tick.get_text() for tick in log.plot(against="network").axes[0].get_xticklabels()] == list(EDGES)
+    assert list(log.pivot("network").columns) == ["[6 x 6] #1", "[6 x 6] #2"]
+    for name in ("network=star.txt", "network=[6 x 6] #1", log.summary().environment[0]):
+        assert [cell.key for cell in log.select(environments=[name]).cells] == [log.cells[0].key]
+        assert "star.txt" in log.plot(environments=[name], style="publication").get_label()
+
+
+@pytest.mark.parametrize(("weights", "path"), [("ignore", "graph"), ("sigma", "sigma"), ("probability", "graph")])
+def test_weighted_graph_has_the_name_of_its_file(tmp_path, weights, path):
+    arms = environment("gaussian", n_arms=6, best=1, gap=0.5)
+    name, given = (
+        ("gaussian_side_observations", {"means": range(6)}) if path == "sigma" else ("graph_feedback", {"of": arms})
+    )
+    graphs = [environment(name, graph=file, weights=weights, **given) for file in write_graphs(tmp_path, " 0.5")]
+    assert play(graphs, "ucb1").table(path).columns == list(EDGES)
+
+
+def test_ablation_names_the_inner_agent_without_its_defaults():
+    agents = [agent("gossip", learner=agent(name, c=c)) for name in ("ucb1", "kl_ucb") for c in (1, 2)]
+    log = play(TEAM, ["gossip", *agents])
+    rows = ["gossip", "gossip(learner=ucb1)", "gossip(learner=kl_ucb)"]
+    assert list(read_rows(log, "learner.c")) == rows
+    assert list(read_rows(play(TEAM, ["gossip", *agents[:2]]), "learner.c")) == rows[:2]
+    assert log.table("agent.learner").columns == ["imed", "ucb1(c=1)", "ucb1(c=2)", "kl_ucb(c=1)", "kl_ucb(c=2)"]
+
+
+@pytest.mark.parametrize("axis", ["message_delay", "environment.message_delay", "collaborative.message_delay"])
+def test_declared_name_is_an_axis_and_selects(axis):
+    log = play([TEAM, TEAM.with_parameters(message_delay=5)], "gosine")
+    assert log.table(axis).columns == ["0", "5"]
+    assert log.plot(against=axis).axes[0].get_xlabel() == "message_delay of collaborative"
+    for cell, name in zip(log.cells, ("message_delay=0", "message_delay=5,n_arms=8"), strict=True):
+        assert [found.key for found in log.select(environments=[name]).cells] == [cell.key]
+
+
+@pytest.mark.parametrize("axis", ["sigma", "of.sigma", "gaussian.sigma"])
+def test_declared_name_of_an_inner_environment_is_an_axis(axis):
+    arms = [environment("gaussian", means=[0, 1, 2], sigma=sigma) for sigma in (1, 3)]
+    log = play([environment("graph_feedback", of=inner, graph="cycle") for inner in arms], "ucb1")
+    assert log.table(axis).columns == ["1", "3"]
+    assert [cell.key for cell in log.select(environments=["sigma=3"]).cells] == [log.cells[1].key]
+
+
+def test_only_the_edited_class_gets_a_warning(tmp_path):
+    for arm in (0, 1):
+        register_agent("edited")(type("Edited", (Waiting,), {"ARM": arm, "select_arm": lambda self: self.ARM}))
+        store(tmp_path / str(arm), [COINS.with_parameters(means=[0.5, arm])], ["edited", agent(Waiting)])
+    log = load([tmp_path / "0", tmp_path / "1"])
+    for text in (log.table().to_markdown(), str(log.table()), str(log), log.plot("distribution").get_label()):
+        assert text.count("different code") == text.count("have played different code of edited") == 1
+    with pytest.warns(UserWarning, match="different code of edited"):
+        log.curves()
+    assert "different code" not in str(log.select("waiting").table())
+
+    store(tmp_path / "0", [COINS.with_parameters(means=[0.5, 0])], ["edited", agent(Waiting)])  # the remedy
+    assert "different code" not in str(load([tmp_path / "0", tmp_path / "1"]).table())
+
+
+@pytest.mark.filterwarnings("ignore:The 'future.infer_string' option")  # the option gives the frames of pandas 2
+def test_results_hold_plain_text():
+    agents = [agent("ucb1").named("A (b)").with_parameters(c=c) for c in (1, 2)]
+    log = play([COINS.named("Case (a)")], agents).relabel({"A (b)": "B"})
+    table = log.table()
+    texts = [*log.agent_labels, *table.columns, *(text for key in table.rows for text in key)]
+    texts += [text for item in (*log.cells, *log.comparisons()) for text in (item.agent, item.environment)]
+    with pd.option_context("future.infer_string", False):
+        for frame in (log.summary(), log.to_pandas(), log.parameters(), log.compare(), log.best(), log.pivot("c")):
+            texts += [value for value in frame.reset_index().to_numpy().ravel() if isinstance(value, str)]
+    assert set(map(type, texts)) == {str}
