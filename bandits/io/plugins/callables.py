@@ -22,6 +22,7 @@ import numpy as np
 from ...registry import PLUGIN_MODULE
 from .files import plugins
 from .sources import is_installed
+from .subprocesses import pickle_with_script_classes
 
 Code = Callable[..., Any]
 
@@ -120,10 +121,8 @@ def pack_declared_code() -> tuple[tuple[Reference, bytes], ...]:
     """Pickle the declared code for workers."""
     packed = []
     for reference, code in _declared.items():
-        import cloudpickle
-
         with suppress(Exception):  # pickling may raise anything; a worker then looks up the name
-            packed.append((reference, cloudpickle.dumps(code)))
+            packed.append((reference, pickle_with_script_classes(code)))
     return tuple(packed)
 
 
