@@ -1,6 +1,10 @@
 """The cached model of a user's recipe belongs to the present code, and an unchanged recipe trains only once."""
 
+import itertools
+from unittest.mock import Mock
+
 import pytest
+import torch
 from neural_fixtures import forked
 
 from bandits import NeuralExperiment, load, load_plugin, trial
@@ -127,14 +131,60 @@ def test_plug_in_without_a_fingerprint_is_cached_until_its_file_changes(load_tex
     assert train_weight() == 2
 
 
-def test_other_recipe_without_a_fingerprint_is_never_found(load_text, monkeypatch):
-    module = load_text(WITH_LOCK)
+@pytest.mark.parametrize("text", [WITH_LOCK, RECIPE.replace("2 * SIGN", "eval('2 * SIGN')")], ids=["lock", "eval"])
+def test_other_recipe_without_a_fingerprint_is_found_only_in_its_process(load_text, monkeypatch, text):
+    module = load_text(text)
     monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
 
     for sign in (1, -1):
         module.SIGN = sign
         with pytest.warns(AdviceWarning, match="'descent' has no fingerprint"):
-            assert train_weight() == -2 * sign
+            assert (train_weight(), is_trained("descent")) == (-2 * sign, True)
+
+    monkeypatch.setattr("bandits.io.plugins.fingerprint._SESSION", "another process")
+    with pytest.warns(AdviceWarning):
+        assert not is_trained("descent")
+
+
+def construct_with(*statements):
+    return "import time, uuid, pathlib" + RECIPE.replace("self.factor = factor", "; ".join(statements))
+
+
+@pytest.mark.filterwarnings("ignore::bandits.errors.AdviceWarning")
+@pytest.mark.parametrize(
+    "note",
+    [
+        "time.perf_counter_ns()",
+        "int(time.time())",
+        "time.strftime('%H:%M:%S', time.localtime(time.time()))",
+        "uuid.uuid4()",
+        "threading.Lock()",
+        "LOG",
+    ],
+)
+def test_recipe_with_a_clock_or_log_trains_once_for_each_edit(load_text, monkeypatch, tmp_path, note):
+    file = tmp_path / "factor.txt"
+    read_factor = f"self.factor = int(pathlib.Path({str(file)!r}).read_text())"
+    module = load_text(construct_with(f"self.note = {note}", read_factor))
+    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+    clock = itertools.count(1_800_000_000, 4000)
+
+    with (tmp_path / "log.txt").open("w") as module.LOG:
+        for n_trainings, (module.SIGN, factor) in enumerate([(1, 1), (-1, 1), (-1, -1)], start=1):
+            file.write_text(str(factor))
+            for _ in range(3):
+                monkeypatch.setattr("time.time", Mock(return_value=next(clock)))
+                assert train_weight() == -2 * module.SIGN * factor
+            assert is_trained("descent")
+            assert len(module.LOSSES) == 4 * n_trainings
+
+
+def test_random_draw_of_the_constructor_belongs_to_the_model(load_text):
+    load_text(construct_with("self.factor = torch.randn(()).item()", "self.began = time.time()"))
+
+    for seed, weight in [(0, -2), (4, 2)]:  # the first draws are 1.54 and -1.61
+        torch.manual_seed(seed)
+        assert train_weight() == weight
 
 
 def test_key_cannot_confirm_a_guessed_password_without_the_signing_key(load_text, monkeypatch):
