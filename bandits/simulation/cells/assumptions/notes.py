@@ -36,7 +36,8 @@ def list_notes(cell: Cell, facts: InstanceFacts) -> list[Note]:
     notes: dict[str, Note] = {}
     for agent, row in _list_rows(cell.agent):
         assumption = row.assumption
-        if assumption.topic in notes or agent.given.get(row.parameter) is not None or row.is_exempt(agent, facts):
+        is_removed = agent.given.get(row.parameter) is not None or agent.given.get(row.switch)
+        if assumption.topic in notes or is_removed or row.is_exempt(agent, facts):
             continue
         if breach := assumption.find_breach(facts):
             remedies = ", or ".join(_list_remedies(row, facts))
@@ -104,6 +105,8 @@ def _list_remedies(row: Row, facts: InstanceFacts) -> Iterator[str]:
     """Yield the remedies of a row that the environment allows."""
     if row.parameter:
         yield f"set {row.parameter}"
+    if row.switch:
+        yield f"set {row.switch}=True"
     match row.remedy if row.does_remedy_help(facts) else None:
         case str(name) if name == RANDOM_ORDER and not why_not_shuffled(facts.problem):
             yield "run with shuffle_arms=True"

@@ -30,6 +30,7 @@ class Row(NamedTuple):
         is_exempt: Whether an agent's parameters, or the environment's declarations, remove the assumption.
         does_remedy_help: Whether the remedy helps on an instance. If not, the note names no remedy.
         parameter: A parameter that removes the assumption if the user sets it. The note names it before the remedy.
+        switch: Like ``parameter``, for a parameter that must be true.
     """
 
     assumption: rules.Assumption
@@ -38,6 +39,7 @@ class Row(NamedTuple):
     is_exempt: Exemption = lambda agent, facts: False
     does_remedy_help: Callable[[InstanceFacts], bool] = lambda facts: True
     parameter: str = ""
+    switch: str = ""
 
 
 def _sets(*names: str) -> Exemption:
@@ -192,7 +194,7 @@ TABLE = (
     Row(rules.NO_OFFSET, "bootstrapped_linear", "lin_ts_auto", _knows_norm),
     Row(rules.NO_OFFSET, "epsilon_greedy_linear squarecb", "linucb_auto", _sets("oracle")),
     Row(rules.WIDE_PRIOR, "neural_linear neural_ucb neural_thompson", None, _sets("scale")),
-    Row(rules.ONE_PAYING_ARM, "neural_ucb_auto neural_thompson_auto", "linucb_auto"),
+    Row(rules.ONE_PAYING_ARM, "neural_ucb_auto neural_thompson_auto", "linucb_auto", switch="standardise"),
     # the scale of the features and rewards
     Row(rules.NEW_FEATURES, _LASSO, "linucb_auto"),
     Row(rules.UNIT_VARIANCE, _LASSO, None, _sets("penalty")),
