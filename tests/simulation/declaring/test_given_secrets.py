@@ -9,7 +9,7 @@ from bandits.errors import AdviceWarning
 from bandits.scheduler import Settings
 from bandits.simulation.declaring.given_secrets import warn_of_given_secrets
 
-KEY = "made-up-0123456789abcdef"
+KEY = "not-a-real-key-13579bdf02468"
 COINS = environment("bernoulli", means=[0.2, 0.7])
 
 
