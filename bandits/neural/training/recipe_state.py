@@ -6,29 +6,25 @@ import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from datetime import date
-from io import IOBase
-from pathlib import PurePath
 from typing import NamedTuple
 
 import torch
 
 from ...errors import AdviceWarning, warn_at_caller
 from ...io.plugins.files import hash_plugins
-from ...io.plugins.fingerprint import Fingerprint, fingerprint, fingerprint_in_process
+from ...io.plugins.fingerprint import Fingerprint, fingerprint, fingerprint_in_process, list_values
 from ...io.plugins.secret_digests import key_digest
 from ...simulation.declaring.definitions import list_user_recipes
 from ..randomness import randomness_kept
 from .recipe import Recipe
 
-_RECENT_S = 60  # a constructor may note the time, and then load its data
-
 
 class _Use(NamedTuple):
-    """The hashes of a loaded recipe: its state and its attributes before a use, and its code after that use."""
+    """A recipe's state, values and pattern of time stamps before a use, and its code after that use."""
 
     state: str
-    attributes: dict[str, str | None]
+    values: list[bytes]
+    stamp: re.Pattern[bytes]
     code: str
 
 
@@ -47,21 +43,21 @@ class RecipeStates:
     @contextmanager
     def load_recipe(self, name: str, load: Callable[[], Recipe]) -> Iterator[Recipe]:
         """Yield a new recipe for one use. A start time or a log that the constructor renews is no edit."""
+        began = time.time()
         recipe = load()
+        stamp = _compile_time_stamp(began, time.time())
         state = self.hash_state(recipe)
-        attributes = _hash_attributes(recipe) if state else {}
+        use = _Use(state, list_values(recipe) if state else [], stamp, self.hash_state(recipe, load))
 
         last = self._last_uses.get(name)
-        if last and last.state != state and last.code == self.hash_state(recipe, load):
-            changed = {key for key, _ in attributes.items() ^ last.attributes.items()}
-            if not changed or changed <= _find_volatile_attributes(load):
-                self._initial_states[state] = last.state
-                state = last.state
+        if last and last.state != state and not _is_edited(last, use, load):
+            self._initial_states[state] = last.state
+            use = use._replace(state=last.state)
 
         try:
             yield recipe
         finally:
-            self._last_uses[name] = _Use(state, attributes, self.hash_state(recipe, load))
+            self._last_uses[name] = use._replace(code=self.hash_state(recipe, load))
 
     @contextmanager
     def track_state(self, recipe: Recipe) -> Iterator[str]:
@@ -103,30 +99,31 @@ class RecipeStates:
         return code
 
 
-def _find_volatile_attributes(load: Callable[[], Recipe]) -> set[str]:
-    """Return the attributes that differ between two recipes with the same seed, or that show the present time."""
-    recipes = []
-    for _ in range(2):
-        with randomness_kept(torch.device("cpu"), 0):
-            recipes.append(load())
+def _is_edited(old: _Use, new: _Use, load: Callable[[], Recipe]) -> bool:
+    """Return whether two recipes differ in more than time stamps, and values that each construction renews."""
+    if old.code != new.code or not new.values or len(old.values) != len(new.values):
+        return True
 
-    first, second = map(_hash_attributes, recipes)
-    return {name for name in second if second[name] != first.get(name) or _shows_time(getattr(recipes[1], name))}
-
-
-def _shows_time(value: object) -> bool:
-    """Return whether a value holds a reading of a coarse clock, which does not advance between two constructions."""
-    now = time.time()
-    if isinstance(value, int | float):
-        return abs(now - value) < _RECENT_S
-    if not isinstance(value, str | PurePath | date | IOBase):
+    changed = [i for i, value in enumerate(new.values) if value != old.values[i]]
+    changed = [i for i in changed if old.stamp.sub(b"", old.values[i]) != new.stamp.sub(b"", new.values[i])]
+    if not changed:
         return False
-    moments = [convert(moment) for convert in (time.localtime, time.gmtime) for moment in (now, now - _RECENT_S)]
-    patterns = [time.strftime("%H[-:_h]?%M|%y[-_]?%m[-_]?%d", moment) for moment in moments]
-    return any(re.search(pattern, str(value)) for pattern in [*patterns, str(int(now) // 1000)])
+
+    try:
+        first, second = _list_seeded_values(load), _list_seeded_values(load)
+        return any(first[i] == second[i] for i in changed)
+    except Exception:  # a constructor may refuse to run again, as when its folder exists
+        return True
 
 
-def _hash_attributes(recipe: Recipe) -> dict[str, str | None]:
-    names = list(getattr(recipe, "__dict__", ()))
-    names += [slot for cls in type(recipe).__mro__ for slot in vars(cls).get("__slots__", ())]
-    return {name: fingerprint_in_process(getattr(recipe, name)).digest for name in names if hasattr(recipe, name)}
+def _list_seeded_values(load: Callable[[], Recipe]) -> list[bytes]:
+    with randomness_kept(torch.device("cpu"), 0):
+        return list_values(load())
+
+
+def _compile_time_stamp(began: float, ended: float) -> re.Pattern[bytes]:
+    """Return a pattern for the moments of an interval: seconds since 1970, or a time of day after an optional date."""
+    seconds = range(int(began), int(ended) + 2)  # a reading may be rounded up
+    moments = [convert(second) for convert in (time.localtime, time.gmtime) for second in seconds]
+    stamps = {time.strftime(r"(%Y\D?%m\D?%d\D?)?%H[-:_h]?%M([-:_m]?\d\d)?", moment) for moment in moments}
+    return re.compile(rf"({'|'.join([*map(str, seconds), *stamps])})(\.\d+)?".encode())

@@ -1,6 +1,8 @@
 """The cached model of a user's recipe belongs to the present code, and an unchanged recipe trains only once."""
 
 import itertools
+import sqlite3
+from contextlib import closing
 from unittest.mock import Mock
 
 import pytest
@@ -147,7 +149,9 @@ def test_other_recipe_without_a_fingerprint_is_found_only_in_its_process(load_te
 
 
 def construct_with(*statements):
-    return "import time, uuid, pathlib" + RECIPE.replace("self.factor = factor", "; ".join(statements))
+    return "import csv, datetime, logging, os, pathlib, time, uuid" + RECIPE.replace(
+        "self.factor = factor", "; ".join(statements)
+    )
 
 
 @pytest.mark.filterwarnings("ignore::bandits.errors.AdviceWarning")
@@ -160,6 +164,9 @@ def construct_with(*statements):
         "uuid.uuid4()",
         "threading.Lock()",
         "LOG",
+        "csv.writer(LOG)",
+        "logging.StreamHandler(LOG)",
+        "{'began': datetime.datetime.fromtimestamp(time.time())}",
     ],
 )
 def test_recipe_with_a_clock_or_log_trains_once_for_each_edit(load_text, monkeypatch, tmp_path, note):
@@ -177,6 +184,46 @@ def test_recipe_with_a_clock_or_log_trains_once_for_each_edit(load_text, monkeyp
                 assert train_weight() == -2 * module.SIGN * factor
             assert is_trained("descent")
             assert len(module.LOSSES) == 4 * n_trainings
+
+
+@pytest.mark.filterwarnings("ignore::bandits.errors.AdviceWarning")
+@pytest.mark.parametrize(
+    ("value", "factor"),
+    [
+        ("{'began': time.perf_counter_ns(), 'sign': sign}", "self.value['sign']"),
+        ("time.strftime('%Y-%m-%d/%H:%M/') + str(sign)", "int(self.value.split('/')[-1])"),
+        ("memoryview(bytes([sign + 1]))", "(self.value[0] - 1)"),
+    ],
+    ids=["beside a clock", "in a dated path", "unreadable"],
+)
+def test_changed_input_of_the_constructor_is_an_edit(load_text, monkeypatch, value, factor):
+    text = construct_with("sign = int(os.getenv('SIGN'))", f"self.value = {value}")
+    load_text(text.replace("self.factor", factor))
+    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+
+    for sign in (1, -1):
+        monkeypatch.setenv("SIGN", str(sign))
+        assert train_weight() == -2 * sign
+
+
+def test_change_inside_an_unreadable_global_is_an_edit(load_text, monkeypatch):
+    module = load_text(RECIPE.replace("2 * SIGN", "SIGN.execute('pragma user_version').fetchone()[0]"))
+    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+
+    with closing(sqlite3.connect(":memory:")) as module.SIGN:
+        for sign in (1, -1):
+            module.SIGN.execute(f"pragma user_version = {sign}")
+            with pytest.warns(AdviceWarning, match="no fingerprint"):
+                assert train_weight() == -2 * sign
+
+
+def test_constructor_may_refuse_to_run_twice(load_text, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    load_text(construct_with("self.factor = int(os.getenv('SIGN'))", "os.mkdir(str(self.factor))"))
+
+    for sign in (1, -1):
+        monkeypatch.setenv("SIGN", str(sign))
+        assert train_weight() == -2 * sign
 
 
 def test_random_draw_of_the_constructor_belongs_to_the_model(load_text):
