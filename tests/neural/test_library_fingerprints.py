@@ -92,8 +92,17 @@ def test_objects_that_need_no_rule_keep_their_plain_fingerprints(monkeypatch):
     values = (from_file, with_one_default, TfidfVectorizer(), {"_stop_words_id": id(None)})
     digest = fingerprint(values).digest
 
-    monkeypatch.setattr("bandits.io.plugins.fingerprint.reduce_without_bookkeeping", lambda value: None)
-    monkeypatch.setattr("bandits.io.plugins.fingerprint.is_unordered_item", lambda item: False)
+    monkeypatch.setattr("bandits.io.plugins.fingerprint.reduce_vectorizer", lambda value: None)
+    monkeypatch.setattr("bandits.io.plugins.fingerprint.normalise_item", lambda item: item)
 
     assert digest is not None
     assert fingerprint(values).digest == digest
+
+
+def test_generation_config_reaches_a_worker_unmodified(tmp_path):
+    from transformers import GenerationConfig
+
+    (tmp_path / "generation_config.json").write_text('{"temperature": 0.6, "do_sample": false}')
+    config = GenerationConfig.from_pretrained(tmp_path)
+
+    assert vars(pickle.loads(pickle_with_script_classes(config))) == vars(config)

@@ -16,7 +16,7 @@ from multiprocessing.reduction import ForkingPickler
 from typing import Any
 
 from .files import Plugin, make_copy_folder
-from .library_state import reduce_without_bookkeeping
+from .library_state import reduce_vectorizer
 
 
 def read_start_method() -> str | None:
@@ -43,7 +43,7 @@ def prepare_subprocesses(plugins: Sequence[Plugin], start_method: str | None) ->
 def pickle_with_script_classes(value: object) -> bytes:
     """Pickle a value with cloudpickle, followed by the classes of ``__main__`` to which the value refers.
 
-    `pickle.loads` reads the value alone. The bookkeeping of libraries is left out, as in fingerprints.
+    `pickle.loads` reads the value alone. The address in a text vectorizer is left out, as in fingerprints.
     """
     import cloudpickle
 
@@ -54,7 +54,7 @@ def pickle_with_script_classes(value: object) -> bytes:
         def reducer_override(self, part: object) -> Any:
             if isinstance(part, type) and part.__module__ == "__main__" and id(part) in named_in_script:
                 classes[part.__qualname__] = part
-            return reduce_without_bookkeeping(part) or super().reducer_override(part)
+            return reduce_vectorizer(part) or super().reducer_override(part)
 
     file = io.BytesIO()
     pickler = Pickler(file)
