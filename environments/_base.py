@@ -33,7 +33,6 @@ class FromTable(BaseEnvironment):
 
 def add_log_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Add the digest of a log. Each record in the default column ``action`` is one arm, as in a named column."""
-    resolved = add_digest({"action": "action", **parameters})
-    if "action" not in parameters:
-        del resolved["action"]
-    return resolved
+    features = parameters.get("features")
+    has_no_features = isinstance(features, list | tuple) and not features
+    return add_digest(parameters, uses_others=not has_no_features, whole=["action"])

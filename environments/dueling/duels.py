@@ -112,7 +112,7 @@ class Duels(Arms):
     @classmethod
     def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Give the columns of ``wins`` the order of its rows, and fill in the digest of ``data``."""
-        return add_digest(align_parameters(cls, parameters))
+        return add_digest(align_parameters(cls, parameters), uses_others=False)
 
     def __init__(
         self,

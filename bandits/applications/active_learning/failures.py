@@ -153,7 +153,8 @@ def failures(
     if next < 0:
         raise BadParameter(f"next must be at least 0, got {next}")
 
-    table = read_table(data, choose_digest(data, [label, guess, right, features]), decimal)
+    needed = None if features is None else [*filter(None, (label, guess, right, *features))]
+    table = read_table(data, choose_digest(data, [label, guess, right, features]), decimal, needed=needed)
     guesses = read_guesses(table, label, guess, right, features)
     checked = np.flatnonzero(guesses.checked)
     patterns = tuple(_find_patterns(guesses, checked))

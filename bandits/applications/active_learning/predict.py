@@ -122,7 +122,8 @@ def predict(
         >>> result.known, round(result.predicted[50])
         (10, 2500)
     """
-    table = read_table(data, choose_digest(data, [label, features]), decimal)
+    needed = None if features is None else [*filter(None, (label, *features))]
+    table = read_table(data, choose_digest(data, [label, features]), decimal, needed=needed)
     labels = np.full(len(table), np.nan)
     if label is not None:
         labels = table.numbers(label, "labels", empty=np.nan)

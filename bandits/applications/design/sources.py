@@ -35,14 +35,14 @@ def read_results(data: Any, decimal: str | None, variant: str | None) -> Table:
     if isinstance(data, Mapping):
         if not data or not all(is_frame(part) or isinstance(part, str | Path) for part in data.values()):
             raise BadParameter("expected a file or a data frame for each variant; make a frame of a dict of columns")
-        tables = {str(name): read_table(part, decimal=decimal) for name, part in data.items()}
+        tables = {str(name): read_table(part, decimal=decimal, needed=None) for name, part in data.items()}
         return _stack_tables(tables, "file", join_first_names([table.name for table in tables.values()], "and"))
 
     sheets = read_matching_sheets(data, decimal)
     if sheets and not _has_variants(next(iter(sheets.values())), variant):
         return _stack_tables(sheets, "sheet", str(data))
 
-    table = read_table(data, decimal=decimal)
+    table = read_table(data, decimal=decimal, needed=None)
     if variant is None and not table.named:
         names = find_doubtful_names(content_of(str(data)))
         if looks_like_prices(names):

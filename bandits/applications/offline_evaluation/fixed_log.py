@@ -139,7 +139,7 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     if isinstance(data, str) and parameters.get("encoder"):
         events = read_events(data)
     if events is None:
-        table = read_log_table(data, None, parameters.get("decimal"), parameters.get("features"), about["action"])
+        table = read_log_table(data, None, parameters.get("decimal"), parameters.get("features"))
     else:
         table = events.table
 
@@ -159,8 +159,6 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
         raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]
     else:
         raw = rows.assign(**{name: table.as_written(name) for name in rows.columns if _holds_codes(table, name)})
-    records = {name: cells for name, cells in table.nested.items() if set(table.list_fields(name)) <= set(rows)}
-    raw = raw.assign(**records)  # a rule may ask for row["context"]["age"]
 
     contexts: FloatArray | SparseRows | None = table.matrix(names) if names else None
     if events is not None:

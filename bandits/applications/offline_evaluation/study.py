@@ -175,7 +175,7 @@ class ClickStudy:
         self.replay, self.about = self._build_replay({"data": data, **parameters})
         reading = reading or Reading()
         if not isinstance(data, str) or is_file(data):
-            table = read_log_table(data, None, columns.get("decimal"), features, self.about.get("action", ""))
+            table = read_log_table(data, None, columns.get("decimal"), features)
             self._find_design(table, {"data": data, **parameters}, reading)
         elif reading != Reading():
             raise BadParameter(f"{data} is built in, and its design is known: leave out --goal and --columns")

@@ -192,6 +192,18 @@ def reads_whole_cells(problem: Problem, environment: Spec, other: Problem) -> bo
     return has_id_as_number or bool(other_table.separators)
 
 
+def reads_whole_records(problem: Problem, other: Problem) -> bool:
+    """Return whether a policy was trained on the text of a nested column, of which another problem has the fields."""
+    own, others = _list_columns(problem), _list_columns(other)
+    prefixes = tuple(f"{name}." for name in own - others)
+    return any(name.startswith(prefixes) for name in others - own)
+
+
+def _list_columns(problem: Problem) -> set[str]:
+    table = _get_table(problem)
+    return set() if table is None else {*(source.column for source in table.sources), *table.hashed}
+
+
 def _get_table(problem: Problem) -> Preparation | None:
     return None if problem.preparation is None else problem.preparation()
 

@@ -60,7 +60,6 @@ class Table:
         labels: For numeric columns parsed from text, a function that recovers the text for `as_written` on demand.
         schema: Roles of columns that the file declares.
         sparse: Further columns, which are 0 in most rows, and which `with_columns` moves into the frame.
-        nested: The original records of the nested columns, whose fields are in the frame.
     """
 
     name: str
@@ -72,7 +71,6 @@ class Table:
     labels: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
     schema: Schema = field(default_factory=Schema)
     sparse: Mapping[str, SparseColumn] = field(default_factory=dict)
-    nested: Mapping[str, Any] = field(default_factory=dict)
 
     def __len__(self) -> int:
         return len(self.frame)
@@ -152,14 +150,11 @@ class Table:
             try:
                 found.append(self.find(name))
             except BadParameter:
-                if not (fields := self.list_fields(name)):
+                fields = [column for column in self.columns if column.casefold().startswith(f"{name}.".casefold())]
+                if not fields:
                     raise
                 found += fields
         return found
-
-    def list_fields(self, name: str) -> list[str]:
-        """Return the columns that hold the fields of a nested column."""
-        return [column for column in self.frame.columns if column.casefold().startswith(f"{name}.".casefold())]
 
     def label_column(self, name: str | None, what: str) -> str:
         """Return the label column: ``name``, or else the format's own. ``what`` describes the labels in messages."""
@@ -199,7 +194,6 @@ class Table:
             self,
             frame=select(self.frame),
             written={name: select(column) for name, column in self.written.items()},
-            nested={name: select(column) for name, column in self.nested.items()},
             labels={name: partial(lambda read: select(read()), read) for name, read in self.labels.items()},
             sparse={name: column.select_rows(wanted, renumbered) for name, column in self.sparse.items()},
         )

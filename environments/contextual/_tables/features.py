@@ -163,20 +163,16 @@ def _check_named_columns(table: Table, names: Sequence[str], encoding: Encoding)
         raise BadParameter("text needs an encoder, such as encoder='sentence-transformers/all-MiniLM-L6-v2'")
 
 
-def convert_dates(table: Table, names: Sequence[str], encoding: Encoding) -> tuple[Table, str | None]:
-    """Return the table with times in place of ISO dates that are neither categories nor texts, and a note on these."""
+def convert_dates(table: Table, names: Sequence[str], encoding: Encoding) -> Table:
+    """Return the table with times in place of ISO dates that are neither categories nor texts."""
     if encoding.encoder == HASHING:
-        return table, None
+        return table
     declared = {*map(table.find, encoding.categories), *table.schema.categories, *table.sparse}
     dates = [name for name in names if name not in declared and _holds_distinct_dates(table, name)]
     if dates and encoding.encoder is not None:
         texts = find_text_columns(table, names, encoding)
         dates = [name for name in dates if name not in texts]
-    if not dates:
-        return table, None
-
-    frame = table.frame.assign(**{name: parse_iso_dates(table.column(name)) for name in dates})
-    return replace(table, frame=frame), f"Dates taken as numbers: {join_first_names(dates, 'and')}."
+    return replace(table, frame=table.frame.assign(**{name: parse_iso_dates(table.column(name)) for name in dates}))
 
 
 def _holds_distinct_dates(table: Table, name: str) -> bool:
@@ -319,8 +315,8 @@ def _holds_words(table: Table, name: str) -> bool:
         return False
     if list_nested_columns(column.to_frame()):
         raise BadParameter(
-            f"{table.name}: column '{name}' is nested, but stays whole under a pin or beside a nested category: leave "
-            "the column out of features, or flatten the table with pandas.json_normalize"
+            f"{table.name}: column '{name}' is nested, expected numbers or words: leave the column out of features, or "
+            "flatten the table with pandas.json_normalize"
         )
     cells = [str(cell) for cell in column.dropna().unique()]
     if all(cell.lower() in YES for cell in cells):

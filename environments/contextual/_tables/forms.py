@@ -97,17 +97,10 @@ def make_table_features(
     table = table.with_columns(name for name in names if name in table.sparse and table.sparse[name].holds_codes)
     sparse = [table.sparse[name] for name in names if name in table.sparse]
     n_nonzeros = sum(len(column.rows) for column in sparse)
-    if not encoding.shape and not is_cheap_to_write_out(len(table), len(sparse), n_nonzeros):
-        return _encode_table(table, names, encoding, intercept, form or "sparse")  # a sparse table hashes its dates
-
-    table, note = convert_dates(table, names, encoding)
-    features = _encode_table(table, names, encoding, intercept, form)
-    return features._replace(note=" ".join(filter(None, (features.note, note))) or None)
-
-
-def _encode_table(
-    table: Table, names: Sequence[str], encoding: Encoding, intercept: bool, form: str | None
-) -> Features:
+    if encoding.shape or is_cheap_to_write_out(len(table), len(sparse), n_nonzeros):
+        table = convert_dates(table, names, encoding)
+    elif form is None:
+        form = "sparse"  # a sparse table hashes its dates
     if _is_sparse(encoding, form):
         table = table.with_columns((*encoding.categories, *encoding.text))
     else:

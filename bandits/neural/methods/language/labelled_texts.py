@@ -95,7 +95,7 @@ def padded_tokens(texts: list[str], tokenizer: Any, length: int) -> Tensor:
 
 def _group_rows_by_label(path: str, text_column: str, label_column: str) -> dict[str, list[str]]:
     """Group the rows of a table, shuffled because tables are often sorted. Empty and repeated texts are left out."""
-    table = read_table(path)
+    table = read_table(path, needed=(text_column, label_column))
     names, labels = table.choices(label_column, "label")
     texts = table.as_written(text_column)
     rows = np.flatnonzero(texts.notna() & ~texts.duplicated())  # a repeated text could be trained on, and tested
