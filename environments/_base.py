@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar
 
 from bandits.io.tables.files import add_digest
@@ -25,7 +25,7 @@ class FromTable(BaseEnvironment):
     """An environment whose parameter ``data`` may be a file or a data frame; ``digest`` is filled in automatically."""
 
     note: str | None = None
-    resolve = staticmethod(add_digest)
+    resolve: Callable[[Mapping[str, Any]], dict[str, Any]] = staticmethod(add_digest)
 
     def _add_to_note(self, *sentences: str | None) -> None:
         self.note = " ".join(filter(None, (self.note, *sentences))) or None
