@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from ...text.html import Html, html, join_html
 from ...text.numbers import count_text
 from ..results.trial_log import NeuralLog
-from ..results.trials.claims import choose_representatives, group_by_task
+from ..results.trials.claims import name_representatives
 
 Text = Sequence[tuple[str, float]]
 
@@ -22,16 +22,14 @@ def render_texts(opened: NeuralLog) -> list[Html]:
     ``opened`` is the log of the run.
     """
     parts = []
-    for variants in group_by_task(opened.variants()):
+    for task, methods in name_representatives(opened):
         entries = [
             html("<dt>{method}</dt><dd>{texts}</dd>", method=method, texts=join_html(map(_render_text, texts)))
-            for method, variant in choose_representatives(opened, variants).items()
+            for method, variant in methods.items()
             if (texts := _take_first_texts(opened.texts(variant.first)))
         ]
         if entries:
-            parts.append(
-                html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=variants[0].task, written=join_html(entries))
-            )
+            parts.append(html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=task, written=join_html(entries)))
 
     if not parts:
         return []

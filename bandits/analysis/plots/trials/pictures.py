@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from ....errors import NotLogged
 from ...results.trial_log import NeuralLog
-from ...results.trials.claims import choose_representatives, group_by_task
+from ...results.trials.claims import name_representatives
 from ...results.trials.images import TensorByReplication, find_white_levels, standardise_images
 from ...results.trials.variants import Variant
 from ..style import wrap_text
@@ -122,10 +122,7 @@ def collect_tensors_by_task(opened: NeuralLog) -> dict[str, dict[str, TensorByRe
     ``opened`` is the log of the run.
     """
     white_levels = find_white_levels(map(opened.kept, opened.trials))
-    tasks = {
-        variants[0].task: _build_columns(opened, choose_representatives(opened, variants), white_levels)
-        for variants in group_by_task(opened.variants())
-    }
+    tasks = {task: _build_columns(opened, methods, white_levels) for task, methods in name_representatives(opened)}
     grids = list(tasks.values())
     if not grids or not grids[0]:
         return tasks
