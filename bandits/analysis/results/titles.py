@@ -20,8 +20,6 @@ def mark_titles(cells: Sequence[CellInfo], specs: Sequence[StoredSpec], typed: C
     titled = {spec["title"]: read_title(spec, typed) for spec in specs if spec.get("title")}
     inner_specs = (inner for spec in specs for inner in list_nested_specs(spec["parameters"].values()))
     inner_titles = {get_title(read_title(spec, typed)) for spec in inner_specs if spec.get("title")}
-    if not (titled or inner_titles):
-        return list(cells)
 
     marked = []
     for cell in cells:

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import dataclasses
+import json
+import pickle
+
 import pandas as pd
 import pytest
 
@@ -70,6 +74,59 @@ def test_titles_with_one_stem_have_their_own_rows_but_are_selected_together():
     assert read_rows(log, "c") == {"Ours": {2: 2}, "Ours (no wait)": {0: 0}}
     assert log.select("Ours").agent_labels == ["Ours", "Ours (no wait)"]
     assert log.relabel({"Ours": "New"}).agent_labels == ["New", "Ours (no wait)"]
+
+
+@pytest.mark.parametrize("titles", [("W (short)", "W (long)"), ("W (1 step)", "W (2 steps)"), ("W", "W (c=2)")])
+def test_titles_that_name_the_values_of_a_sweep_share_a_curve(titles):
+    log = play(COINS, [agent(Waiting, c=c).named(title) for c, title in enumerate(titles, 1)])
+    assert read_rows(log, "c") == {"W": {1: 1, 2: 2}}
+    assert f"{titles[1]} has c=2." in log.table("c").caption
+
+
+@pytest.mark.parametrize("titles", [("G (easy)", "G (hard)"), ("G", "G (noisy)")])
+def test_titled_environments_with_one_stem_share_a_panel(titles):
+    arms = [environment("gaussian", means=[0, 1], sd=sd).named(title) for sd, title in enumerate(titles, 1)]
+    log = play(arms, agent(Waiting))
+    assert list(log.pivot("sd").index) == [("G", "waiting")]
+    assert f"{titles[1]} has sd=2" in log.table("sd").caption
+
+
+def test_ablations_of_different_parameters_keep_their_titles():
+    ablations = [agent("ucb1", c=0.1).named("U (greedy)"), agent("ucb1", scale=2).named("U (wide)")]
+    log = play(COINS, [agent("ucb1", c=1), agent("ucb1", c=3), *ablations])
+    assert list(read_rows(log, "c")) == ["ucb1", "U (greedy)", "U (wide)"]
+
+
+def test_titled_cell_can_be_written_as_json():
+    (cell,) = play(COINS.named("Case (a)"), agent(Waiting)).cells
+    assert json.loads(json.dumps(dataclasses.asdict(cell), default=str))["environment"] == "Case (a)"
+
+
+def test_pickles_without_the_fields_for_titles_give_the_same_table():
+    log = play(COINS, agent(Waiting))
+    table = log.table()
+    expected = str(table)
+    del vars(table)["printed"]
+    for name in ("label_parts", "value_names", "graph_files", "frame_label"):
+        del vars(log.cells[0])[name]
+    log, table = pickle.loads(pickle.dumps((log, table)))
+    assert str(log.table()) == str(table) == expected
+
+
+def test_list_of_graphs_has_the_names_of_its_files(tmp_path):
+    arms = environment("gaussian", n_arms=6, best=1, gap=0.5)
+    layers = [environment("graph_feedback", of=arms, graphs=[file, "cycle"]) for file in write_graphs(tmp_path)]
+    log = store(tmp_path / "run", layers, ["ucb1"])
+    assert log.table("graphs").columns == [f"[{name}, cycle]" for name in EDGES]
+    assert log.table().columns == [f"graphs=[{name}, cycle]" for name in EDGES]
+    assert [cell.key for cell in log.select(environments=["graphs=[star.txt, cycle]"]).cells] == [log.cells[0].key]
+
+
+def test_pivot_keeps_the_stored_form_of_nested_environments():
+    arms = [environment("gaussian", means=[0, 1, 2], sd=sd) for sd in (2, 3)]
+    log = play([environment("graph_feedback", of=inner, graph="cycle") for inner in arms], "ucb1")
+    assert list(log.pivot("of").columns) == [cell.environment_parameters["of"] for cell in log.cells]
+    assert log.table("of").columns == [inner.label for inner in arms]
 
 
 def test_folder_tells_a_typed_title_from_a_sweep_also_after_resuming(tmp_path):

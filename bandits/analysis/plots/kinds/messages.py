@@ -11,7 +11,7 @@ from ....errors import NotLogged
 from ...results.cells import CellInfo, by_environment, varied
 from ...results.coordinates import Coordinate
 from ...results.families import describe_titles, families, format_sweep_values
-from ...results.family_rule import have_one_title, label_families
+from ...results.family_rule import hide_values, label_families
 from ...results.grouping import group_by
 from ...results.log import Log
 from ...results.partial_means import describe_partial_means
@@ -150,7 +150,7 @@ def _group_into_series(cells: Sequence[CellInfo], uncounted_reasons: Mapping[str
 
         coordinate = Coordinate("agent", parameter)
         for label, family in label_families(agent_cells, coordinate, "agent"):
-            if not have_one_title(family, "agent"):
+            if len({hide_values(cell.title_of("agent")) for cell in family}) > 1:
                 series += [_make_single_series(cell, None) for cell in family if cell.title_of("agent")]
                 family = [cell for cell in family if not cell.title_of("agent")]
             if not family:
