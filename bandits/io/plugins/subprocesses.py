@@ -13,6 +13,7 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from multiprocessing.reduction import ForkingPickler
+from types import CodeType
 from typing import Any
 
 from .files import Plugin, make_copy_folder
@@ -54,6 +55,8 @@ def pickle_with_script_classes(value: object) -> bytes:
         def reducer_override(self, part: object) -> Any:
             if isinstance(part, type) and part.__module__ == "__main__" and id(part) in named_in_script:
                 classes[part.__qualname__] = part
+            if isinstance(part, CodeType):
+                return _restore_code, (*self.dispatch_table[CodeType](part), part.co_filename)
             return reduce_vectorizer(part) or super().reducer_override(part)
 
     file = io.BytesIO()
@@ -61,6 +64,11 @@ def pickle_with_script_classes(value: object) -> bytes:
     pickler.dump(value)
     pickler.dump(classes)
     return file.getvalue()
+
+
+def _restore_code(build: type[CodeType], arguments: Sequence[Any], file: str) -> CodeType:
+    """Return code with its file's name, which cloudpickle 3.1.3 drops. The compiler and tracebacks need that name."""
+    return build(*arguments).replace(co_filename=file)
 
 
 def unpickle_with_script_classes(data: bytes) -> Any:
