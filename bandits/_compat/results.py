@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
 from ..analysis.report import document, page
+from ..analysis.results.families import find_families
 from ..analysis.results.identification import answer_tables, answers, select_best_arm_cells
 from ..io.store.run_record import RunRecord
 from ..registry import find
@@ -17,6 +19,13 @@ from ..text.numbers import number
 def apart(log: Any, summary: Any) -> Any:
     cells = [facts.cell for facts in select_best_arm_cells(log)]
     return (answer_tables(answers(log)) if cells else []), summary[~summary["cell"].isin(cells)]
+
+
+def families(cells: Any, target: str) -> Any:
+    """Return a sweep with plain labels, and with matrices in place of their names."""
+    sweep = find_families([replace(cell, value_names={}) for cell in cells], target)
+    pairs = zip(sweep.points, cells, strict=True)
+    return replace(sweep, points=[replace(p, panel=str(p.panel), curve=str(p.curve), facts=cell) for p, cell in pairs])
 
 
 def find_declaration(cell: Any) -> Any:

@@ -103,7 +103,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     | _in("runs.verify", "contradictions")
     | _in("analysis.results.cells", CellFacts="CellInfo"),
     "analysis.results.trials.claims": _in("analysis.results.trials.claims", Answer="Outcome", answers="outcomes_of"),
-    "analysis.results.families": _in("analysis.results.families", Place="Point"),
+    "analysis.results.families": _in("analysis.results.families", Place="Point") | _in(".results", "families"),
     "analysis.results.identification": _in(".results", "apart"),
     "analysis.results.tables": _in("text.tables", "TextTable") | _in(".results", "as_text"),
     "runs.continuity": _in(".playing", "Continued"),

@@ -16,7 +16,7 @@ from rich.live import Live
 from rich.text import Text
 
 from ..analysis.plots.heights import choose_axis_top
-from ..analysis.results.cells import CellInfo, by_environment
+from ..analysis.results.cells import CellInfo, group_by_environment
 from ..analysis.results.log import Curve, Log, load_regret
 from ..errors import UsageError
 from ..shell import shell_quote
@@ -51,7 +51,7 @@ class Snapshot:
     @property
     def environments(self) -> dict[str, list[CellInfo]]:
         """Cells by environment, in order."""
-        return by_environment(self.log.cells)
+        return group_by_environment(self.log.cells)
 
     def head(self) -> str:
         """Return the progress of the run in one line."""

@@ -66,7 +66,7 @@ def join_labels(*labels: str) -> str:
 
 def protect_titles(label: str, titles: Iterable[str], after: str) -> str:
     """Mask the titles that directly follow the text ``after`` in the generated text of a label."""
-    for title in sorted(titles, key=len, reverse=True):
+    for title in sorted((title for title in titles if title in label), key=len, reverse=True):
         pattern = re.compile(rf"(?<={re.escape(after)}){re.escape(title)}(?=[,(): ])")
         label = _edit(label, partial(pattern.sub, title.translate(_MASK)))
     return label

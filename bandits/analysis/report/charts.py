@@ -15,7 +15,7 @@ from ..plots.heights import choose_axis_top
 from ..plots.panels import axis_name, find_rise_start
 from ..plots.style import line_style
 from ..plots.theory import UNIT_RATIO_LABEL, all_bounds, bound_name, is_stationary, label_upper_bound, mark_conjecture
-from ..results.cells import CellInfo, by_environment
+from ..results.cells import CellInfo, group_by_environment
 from ..results.goals import choose_criterion
 from ..results.log import Curve, Log
 
@@ -28,7 +28,7 @@ def select_best_agents(opened: Log, summary: pd.DataFrame) -> Log:
 
     ``opened`` is the log of the run.
     """
-    if max(map(len, by_environment(opened.cells).values()), default=0) <= MOST_AGENTS:
+    if max(map(len, group_by_environment(opened.cells).values()), default=0) <= MOST_AGENTS:
         return opened
     criterion = choose_criterion(opened.cells)
     means = summary.sort_values(criterion.metric, ascending=criterion.sign > 0)
@@ -52,7 +52,8 @@ def chart_data(opened: Log) -> dict[str, Any]:
     return {
         "agents": [{"name": agent, **_encode_style(colours.index(agent))} for agent in agents],
         "environments": [
-            _encode_environment(opened, name, cells, agents) for name, cells in by_environment(opened.cells).items()
+            _encode_environment(opened, name, cells, agents)
+            for name, cells in group_by_environment(opened.cells).items()
         ],
     }
 

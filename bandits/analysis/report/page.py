@@ -14,7 +14,7 @@ from ...text.comparisons import describe_winners, sequential_note
 from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ...text.wording import count
-from ..results.cells import by_environment, expand_instances, name_units
+from ..results.cells import expand_instances, group_by_environment, name_units
 from ..results.goals import choose_criterion
 from ..results.grouping import group_by
 from ..results.identification import (
@@ -130,7 +130,7 @@ def _render_header(log: Log, record: RunRecord, environments: Sequence[str], hea
     horizon = max(cell.horizon for cell in logged_cells)
     problems = count(len(environments), "environment")
     if any(cell.instances for cell in log.cells):
-        problems = f"{count(len(by_environment(logged_cells)), 'instance')} averaged into {problems}"
+        problems = f"{count(len(group_by_environment(logged_cells)), 'instance')} averaged into {problems}"
 
     links = join_html(
         html('<a href="#environment-{k}">{name}</a>', k=k, name=name) for k, name in enumerate(environments)
@@ -210,7 +210,7 @@ def _render_environments(
 ) -> list[Html]:
     sign = choose_criterion(log.cells, column).sign
     pairs = group_by(comparisons, lambda pair: pair.environment)
-    cells = by_environment(log.cells)
+    cells = group_by_environment(log.cells)
     parts = []
     for k, environment in enumerate(data["environments"]):
         name = environment["name"]

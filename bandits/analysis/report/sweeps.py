@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from ..results.cells import CellInfo
 from ..results.coordinates import Coordinate, is_number, list_coordinates, make_value_key
-from ..results.families import families, list_swept_coordinates
+from ..results.families import find_families, list_swept_coordinates
 from ..results.family_rule import spans_values
 from ..results.grouping import group_by
 from ..results.instances import is_index_name
@@ -34,7 +34,7 @@ def list_report_axes(cells: Sequence[CellInfo]) -> list[str]:
 
 def select_for_sweep(log: Log, against: str) -> Log:
     """Return the part of a log to draw against a coordinate: without the unswept agents, if there are many."""
-    sweep = families(log.cells, against)
+    sweep = find_families(log.cells, against)
     levels = {point.facts.key: point.curve for point in sweep.points if not point.is_swept}
     if sweep.kind == "agent" and len(set(levels.values())) > _MAX_LEVELS:
         return log._without_cells(levels)
@@ -54,7 +54,7 @@ def _is_drawable(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
         return False
     if coordinate.kind == "agent" or coordinate.is_horizon:
         return True
-    swept = [point for point in families(cells, coordinate.name).points if point.is_swept]
+    swept = [point for point in find_families(cells, coordinate.name).points if point.is_swept]
     panels = [[point.facts for point in points] for points in group_by(swept, lambda point: point.panel).values()]
     return any(spans_values(panel, coordinate) and _are_related(panel, coordinate) for panel in panels)
 

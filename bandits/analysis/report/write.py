@@ -12,8 +12,8 @@ from ...text.progress_line import Show, progress_line
 from ..plots import as_svg, draw, kinds_for
 from ..plots.draw import SINGLE_INSTANCE_KINDS
 from ..plots.files import sanitise_file_name
-from ..results.cells import by_environment, expand_instances
-from ..results.families import describe_unknown_defaults, families
+from ..results.cells import expand_instances, group_by_environment
+from ..results.families import describe_unknown_defaults, find_families
 from ..results.identification import choose_usual_metric
 from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
@@ -98,7 +98,7 @@ def _draw_sweeps(log: Log, by_horizon: Log, show: Show) -> tuple[dict[str, str],
         try:
             drawn = select_for_sweep(log if against == "horizon" else by_horizon, against)
             omissions += describe_unknown_defaults(drawn.cells, against)
-            if len({point.curve for point in families(drawn.cells, against).points}) > MOST_AGENTS:
+            if len({point.curve for point in find_families(drawn.cells, against).points}) > MOST_AGENTS:
                 omissions.append(f"No figure against {against}: it would have more than {MOST_AGENTS} curves.")
                 continue
             for column in dict.fromkeys([choose_usual_metric(log, log.cells), log.column()]):
@@ -115,7 +115,7 @@ def _draw_sweeps(log: Log, by_horizon: Log, show: Show) -> tuple[dict[str, str],
 
 def _check_rounds(log: Log) -> None:
     """Check that all cells of an environment were recorded at the same rounds, since their curves share an axis."""
-    for environment, cells in by_environment(log.cells).items():
+    for environment, cells in group_by_environment(log.cells).items():
         runs = {cell.checkpoints.tobytes(): cell.run for cell in cells}
         if len(runs) > 1:
             raise UsageError(
@@ -129,7 +129,7 @@ def _draw_static_figures(log: Log, show: Show) -> tuple[dict[str, str], list[str
     svg_by_kind = {}
     omissions = []
     single_instances = [cell.environment for cell in log.cells if not cell.instances]
-    panels = len(by_environment(log.cells))
+    panels = len(group_by_environment(log.cells))
 
     kinds = [kind for kind in kinds_for(log) if kind not in INTERACTIVE]
     for k, kind in enumerate(kinds):

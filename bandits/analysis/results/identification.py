@@ -13,7 +13,7 @@ from ...registry import find
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
-from .cells import CellInfo, by_environment, expand_instances
+from .cells import CellInfo, expand_instances, group_by_environment
 from .goals import Criterion, choose_criterion
 from .records import Records
 
@@ -63,7 +63,7 @@ def choose_usual_metric(log: Records, cells: Sequence[CellInfo]) -> str:
 def explain_default_ranking(log: Records, metric: str | None = None) -> list[str]:
     """Return a line if a metric, by default the log's, is not the one that would decide on some environment alone."""
     metric = log.column(metric)
-    groups = by_environment(log.cells).values()
+    groups = group_by_environment(log.cells).values()
     own_metrics = {choose_usual_metric(log, cells) for cells in groups}
     lines = []
     for own in sorted(own_metrics - {metric, "regret"}):

@@ -3,28 +3,26 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
 from itertools import product
 
 from ...io.plugins.secret_digests import are_digests_equal
 from ...io.store.run_entries import DefinitionEntry
-from ...io.store.run_folder import RunFolder
 from .records import Records
+from .trials.records import TrialRecords
 
 
-def describe_mixed_code(log: Records) -> list[str]:
+def describe_mixed_code(log: Records | TrialRecords) -> list[str]:
     """Return a line for each class whose recorded code differs between the runs of a log's cells."""
-    return compare_recorded_code(log.folders, (key for cell in log.cells for key in cell.list_logged_keys()))
-
-
-def compare_recorded_code(folders: Sequence[RunFolder], keys: Iterable[str]) -> list[str]:
-    """Return the lines of `describe_mixed_code` for the cells or trials with these keys."""
-    if len(folders) < 2:
+    if len(log.folders) < 2:
         return []
-    shown = set(keys)
+    if isinstance(log, Records):
+        shown = {key for cell in log.cells for key in cell.list_logged_keys()}
+    else:
+        shown = {trial.key for trial in log.cells}
+
     versions = {}
     definitions: dict[tuple[str, str], dict[str, list[DefinitionEntry]]] = defaultdict(dict)
-    for folder in folders:
+    for folder in log.folders:
         record = folder.read_record()
         versions[folder.place] = [record.versions.get(name) for name in ("bandits", "python")]
         for entry in record.user_code:

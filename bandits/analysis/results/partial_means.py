@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from ...text.wording import count
 from ..statistics.significance import TestResult, find_common_indices, paired_test
-from .cells import CellInfo, by_environment, expand_instances
+from .cells import CellInfo, expand_instances, group_by_environment
 from .identification import compute_ranking_mean, describe_undecided
 from .records import Records
 
@@ -18,7 +18,7 @@ def find_partial_means(log: Records, column: str = "", at: int | None = None) ->
     """Return a text such as "5 of 7 instances" for each cell with a partial mean of a column, by key."""
     failures = log.failures if not any(cell.is_trial for cell in log.cells) else {}
     partial = {}
-    for cells in by_environment(log.cells).values():
+    for cells in group_by_environment(log.cells).values():
         finished = {
             cell.key: {part.environment for part in expand_instances([cell]) if log.curve(part, log.total).replications}
             for cell in cells

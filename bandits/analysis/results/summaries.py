@@ -20,7 +20,7 @@ from ..statistics.intervals import (
     mean_interval,
     pareto_mask,
 )
-from .cells import CellInfo, by_environment
+from .cells import CellInfo, group_by_environment
 from .goals import choose_criterion
 from .identification import choose_ranking, compute_answered_share
 from .records import SECONDS, Records, fit_slopes
@@ -366,7 +366,7 @@ def pareto(
         if criterion.metric != SECONDS:
             criterion.warn_of_unknown_goal()
     signs = np.array([criterion.sign for criterion in criteria])
-    for environment in by_environment(log.cells):
+    for environment in group_by_environment(log.cells):
         group = [row for row in rows if row["environment"] == environment]
         for row, efficient in zip(group, pareto_mask(signs * np.array([[r[x], r[y]] for r in group])), strict=True):
             row["efficient"] = bool(efficient)

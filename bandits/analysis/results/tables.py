@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from ...errors import UnknownName
 from ...registry import lookup
 from ...text.html import Html, html, join_html
-from ...text.labels import add_prefix
+from ...text.labels import add_prefix, round_labels, shorten_paths
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
@@ -156,13 +156,16 @@ def _format_extra_column(summary: Summary, name: str, heading: str, factor: floa
     return {heading: [f"{number(mean, 3)} {interval(low, high, 3)}".removesuffix(" -") for mean, low, high in values]}
 
 
-def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
-    """Format `pivot_for_print` as one table for each environment; ``what`` describes the means in the title."""
+def pivot_tables(pivot: pd.DataFrame, what: str, titled: Sequence[str] = ()) -> list[TextTable]:
+    """Format `Log.pivot` as a table for each environment. ``what`` names the means; ``titled`` has marked labels."""
+    marked = {label: label for label in titled}
+    titles = shorten_paths(marked.get(label, label) for label in pivot.index.get_level_values(0))
+    headings = round_labels(marked.get(value, str(value)) for value in pivot.columns)
     parameter = re.sub(r"\b(of\.)+", "", pivot.columns.name)
     return [
         TextTable(
-            f"{environment}   {what}, by {parameter}",
-            [pivot.index.names[1], *map(str, pivot.columns)],
+            f"{titles[environment]}   {what}, by {parameter}",
+            [pivot.index.names[1], *(headings[str(value)] for value in pivot.columns)],
             [[str(agent), *map(number, row)] for (_, agent), row in zip(rows.index, rows.to_numpy(), strict=True)],
         )
         for environment, rows in pivot.groupby(level=0, sort=False)

@@ -12,6 +12,7 @@ from ...simulation.declaring.values import format_for_label
 from ...text.labels import as_call, format_matrices, join_labels, make_label, number_namesakes, round_labels
 from .cells import KINDS, CellInfo, flatten_nested
 from .coordinates import is_matrix
+from .grouping import group_by
 from .swept_defaults import list_nested_specs
 from .titles import StoredSpec, read_title
 
@@ -39,17 +40,19 @@ def _name_calls(
     values: Sequence[Any], path: str, specs: Sequence[StoredSpec], typed: Collection[str]
 ) -> dict[str, str]:
     """Name the nested agents or environments among a parameter's values as they were declared, by their JSON."""
-    nested = list(list_nested_specs(spec["parameters"].get(path) for spec in specs))
-    if not nested:
+    nested = list_nested_specs(spec["parameters"].get(path) for spec in specs)
+    if not (declared := [(spec, _flatten_spec(spec, path)) for spec in nested]):
         return {}
-    declared = [(spec, _flatten_spec(spec, path).items()) for spec in nested]
     defaults = [spec.get("defaults", {}).get(path) for spec in specs]
+    calls = {call: flatten_nested({path: call}) for call in values if isinstance(call, str)}
+    shared = set(declared[0][1]).intersection(*calls.values(), *(own for _, own in declared))
+    alike = group_by(declared, lambda pair: _make_key(pair[1], shared))  # a study may have thousands of instances
 
     names = {}
-    for call in dict.fromkeys(value for value in values if isinstance(value, str)):
-        played = flatten_nested({path: call})
-        matches = (spec for spec, settings in declared if all(played.get(key, own) == own for key, own in settings))
-        if spec := max(matches, key=lambda spec: _count_agreement(_flatten_spec(spec, path), played), default=None):
+    for call, played in calls.items():
+        candidates = alike.get(_make_key(played, shared), ())
+        if matches := [(spec, own) for spec, own in candidates if played.items() <= (played | own).items()]:
+            spec, _ = max(matches, key=lambda match: _count_agreement(match[1], played))
             names[json.dumps(call)] = _name_spec(spec, typed)
         elif call in defaults:
             names[json.dumps(call)] = played[path]
@@ -110,6 +113,11 @@ def _flatten_spec(spec: StoredSpec, path: str = "") -> dict[str, Any]:
     for name, inner in _list_inner_specs(spec):
         settings |= _flatten_spec(inner, prefix + name)
     return settings
+
+
+def _make_key(settings: Mapping[str, Any], paths: Collection[str]) -> str:
+    values = json.loads(json.dumps([settings[path] for path in paths]), parse_int=float)  # 1 equals 1.0
+    return json.dumps(values, sort_keys=True)
 
 
 def _count_agreement(declared: Mapping[str, Any], played: Mapping[str, Any]) -> int:

@@ -5,15 +5,21 @@ from __future__ import annotations
 import dataclasses
 import json
 import pickle
+import re
+from unittest.mock import Mock
 
 import pandas as pd
 import pytest
 
 from bandits import Experiment, agent, environment, load, register_agent, run, simulate
+from bandits.analysis.results import families
+from bandits.analysis.results.cells import by_environment
+from bandits.analysis.results.tables import pivot_tables
 from bandits.analysis.results.titles import read_title
+from bandits.cli import main
 from bandits.runs import resume
 from bandits.scheduler import Settings
-from bandits.text.labels import get_parts
+from bandits.text.labels import get_parts, protect_titles
 
 COINS = environment("bernoulli", means=[0.0, 1.0])
 TEAM = environment("collaborative", n_learners=4, n_bandits=1, n_arms=8)
@@ -217,7 +223,65 @@ def test_results_hold_plain_text():
     table = log.table()
     texts = [*log.agent_labels, *table.columns, *(text for key in table.rows for text in key)]
     texts += [text for item in (*log.cells, *log.comparisons()) for text in (item.agent, item.environment)]
+    texts += by_environment(log.cells)
+    texts += [text for point in families.families(log.cells, "c").points for text in (point.panel, point.curve)]
     with pd.option_context("future.infer_string", False):
         for frame in (log.summary(), log.to_pandas(), log.parameters(), log.compare(), log.best(), log.pivot("c")):
             texts += [value for value in frame.reset_index().to_numpy().ravel() if isinstance(value, str)]
     assert set(map(type, texts)) == {str}
+
+
+class WithOption(Waiting):
+    def __init__(self, n_arms, *, option=None):
+        super().__init__(n_arms)
+
+
+def test_families_hold_the_matrices_of_a_sweep():
+    schedules = [[[0, 1], [start, 0.5]] for start in (20, 3)]
+    log = play(COINS, [agent(WithOption, option=schedule) for schedule in schedules])
+    sweep = families.families(log.cells, "option")
+    assert sweep.values == [point.value for point in sweep.points] == schedules
+    assert sweep.points[0].facts is log.cells[0]
+
+
+@pytest.mark.parametrize(
+    ("values", "headings"), [([1 / 3, 1], ["0.333", "1.0"]), ([1, "1", "auto"], ["1", "1", "auto"])]
+)
+def test_printed_pivot_has_a_rounded_heading_for_each_value(values, headings, tmp_path, capsys):
+    log = store(tmp_path, [COINS], [agent(WithOption, option=x).named(f"w{k}") for k, x in enumerate(values)])
+    (table,) = pivot_tables(log.pivot("option"), "regret")
+    with pytest.raises(SystemExit, match="0"):
+        main(["show", str(tmp_path), "--against", "option"])
+    assert table.columns == ["agent", *headings]
+    assert table.columns in [line.split() for line in capsys.readouterr().out.splitlines()]
+
+
+def test_printed_pivot_keeps_the_titles_of_environments_and_headings(tmp_path, capsys):
+    titles = ["U (c=0.123456789)", "V", "Team (of.gap=1)"]
+    agents = [agent("gossip", learner=agent("ucb1", c=k + 1).named(titles[k])) for k in (0, 1)]
+    store(tmp_path, [TEAM.named(titles[2])], agents)
+    capsys.readouterr()
+    with pytest.raises(SystemExit, match="0"):
+        main(["show", str(tmp_path), "--against", "agent.learner"])
+    heading, _, columns, *_ = capsys.readouterr().out.splitlines()
+    assert heading.startswith(titles[2])
+    assert titles[0] in columns
+
+
+def test_table_equals_a_table_of_its_contents():
+    table = play(COINS, agent(Waiting)).table()
+    assert table == type(table)(table.columns, table.rows, table.heading, table.caption, table.kinds, table.warnings)
+
+
+def test_label_that_renames_nothing_gets_a_warning():
+    log = play(COINS, [agent(Waiting, c=c).named(f"W (c={c})") for c in (1, 3)])
+    with pytest.warns(UserWarning, match="'Ours' is not used"):
+        assert log.relabel({"waiting": "Ours"}).agent_labels == log.agent_labels
+    assert log.relabel({"waiting": "Ours", "W (c=1)": "A", "W (c=3)": "B"}).agent_labels == ["A", "B"]
+
+
+def test_titles_of_other_instances_cost_no_pattern(monkeypatch):
+    monkeypatch.setattr("bandits.text.labels.re", spy := Mock(wraps=re))
+    label = protect_titles("layer(of=I (7), n=2)", [f"I ({k})" for k in range(1000)], after="=")
+    assert "I (7)" in label and "I (7)" not in get_parts(label)[1]
+    assert spy.compile.call_count == 1

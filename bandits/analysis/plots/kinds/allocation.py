@@ -12,7 +12,7 @@ import numpy as np
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray, IntArray
 from ....text.numbers import number
-from ...results.cells import CellInfo, by_environment
+from ...results.cells import CellInfo, group_by_environment
 from ...results.log import Log
 from ..bands import SPREAD_BANDS, check_band, format_band_title, summarise_values
 from ..panels import Grid, format_round, require_replications
@@ -71,7 +71,7 @@ def draw_allocation(
     pulls = {cell.key: opened.pulls(cell, at) for cell in cells}
     require_replications(any(map(len, pulls.values())))
     cells = [cell for cell in cells if len(pulls[cell.key])]
-    environments_cells = by_environment(cells)
+    environments_cells = group_by_environment(cells)
     bounded = {name: _group_arms(group[-1], at) for name, group in environments_cells.items()}
     groups = {
         name: bounded[name] or _group_all_arms(group[0], np.mean([pulls[cell.key].mean(axis=0) for cell in group], 0))

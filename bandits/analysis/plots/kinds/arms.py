@@ -5,11 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ....errors import BadParameter, NotLogged
-from ....text.labels import join_labels
-from ...results.cells import by_environment
 from ...results.views import LogView
 from ..bands import compute_band, draw_bands, format_band_title
-from ..panels import Grid, axis_name, require_replications, resolve_log_axes, set_time_axis
+from ..panels import Grid, axis_name, name_cell_panels, require_replications, resolve_log_axes, set_time_axis
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -42,17 +40,11 @@ def draw_arms(run_log: LogView, column: str, log: str, band: str) -> Figure:
         )
 
     names = [f"{noun} {arm}" for arm in range(max_arms)]
-    environments = list(by_environment(cells))
-    if len(environments) > 1:
-        titles = [join_labels(cell.get_label("agent"), " on ", cell.get_label("environment")) for cell in cells]
-        notes = []
-    else:
-        titles = [cell.get_label("agent") for cell in cells]
-        notes = environments
-    grid = Grid.of(titles, names)
+    titles, notes = name_cell_panels(cells)
+    grid = Grid.of(list(titles.values()), names)
 
     replications = 0
-    for cell, title in zip(cells, titles, strict=True):
+    for cell, title in zip(cells, titles.values(), strict=True):
         panel = grid.panels[title]
         bands = {names[arm]: compute_band(run_log, cell, band, f"{column}[{arm}]") for arm in range(n_arms[cell.key])}
         draw_bands(panel, bands, names)

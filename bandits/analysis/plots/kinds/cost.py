@@ -9,7 +9,7 @@ import numpy as np
 
 from ....errors import NotLogged
 from ....numerics.arrays import FloatArray
-from ...results.cells import by_environment
+from ...results.cells import group_by_environment
 from ...results.log import Band, Log
 from ..bands import BANDS, check_band, compute_band, draw_bands, format_band_title, scale_band
 from ..panels import Grid, label_2_and_5, require_replications, resolve_log_axes
@@ -58,7 +58,7 @@ def draw_cost(
 
     labels = selection.colour_order
     names = [*selection.agent_labels, *(name for name, _ in COMPARATORS.values())]
-    groups = by_environment(cells)
+    groups = group_by_environment(cells)
     grid = Grid.of(list(groups), names)
     for environment, panel_cells in groups.items():
         panel = grid.panels[environment]

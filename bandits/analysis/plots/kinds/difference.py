@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ....errors import BadParameter, NotLogged, RunFolderError
-from ...results.cells import CellInfo, by_environment, name_quantities
+from ...results.cells import CellInfo, group_by_environment, name_quantities
 from ...results.goals import choose_criterion
 from ...results.identification import choose_ranking
 from ...results.log import Band, Log, band_of
@@ -71,7 +71,7 @@ def draw_difference(
     bands: dict[str, dict[str, Band]] = {}  # by environment and agent
     missing = {}
     partial = find_partial_means(all_agents, column)
-    for environment, cells in by_environment(all_agents.cells).items():
+    for environment, cells in group_by_environment(all_agents.cells).items():
         whole_keys = {cell.key for cell in cells if cell.key in selected_keys and cell.key not in partial}
         reference_cell = _choose_reference(opened, cells, reference, whole_keys or selected_keys, column)
         if reference_cell is None:

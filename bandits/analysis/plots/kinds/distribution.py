@@ -9,7 +9,7 @@ import numpy as np
 
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
-from ...results.cells import CellInfo, by_environment, name_quantities, name_units
+from ...results.cells import CellInfo, group_by_environment, name_quantities, name_units
 from ...results.goals import choose_criterion
 from ...results.log import Log
 from ...results.tables import environment_notes
@@ -86,7 +86,7 @@ def draw_distribution(
     means = {cell.key: summarise_values(opened.margins(cell, column, cell.checkpoint(at)), band) for cell in cells}
 
     labels = selection.colour_order
-    groups = by_environment(cells)
+    groups = group_by_environment(cells)
     rows = max(map(len, groups.values()))
     bounds = [bound_name(bound, t="T") for cell in cells for bound in all_bounds(cell, column)[:1]]
     columns = min(default_columns(len(groups)), 3)
@@ -121,7 +121,7 @@ def _needs_log_scale(cells: list[CellInfo], values: dict[str, FloatArray]) -> bo
     """Return whether all values are positive, and some panel's medians differ by `LOG_SCALE_RATIO`."""
     if any(values[cell.key].min() <= 0 for cell in cells):
         return False
-    medians = ([np.median(values[cell.key]) for cell in panel_cells] for panel_cells in by_environment(cells).values())
+    medians = ([np.median(values[cell.key]) for cell in group] for group in group_by_environment(cells).values())
     return any(max(panel_medians) >= LOG_SCALE_RATIO * min(panel_medians) for panel_medians in medians)
 
 

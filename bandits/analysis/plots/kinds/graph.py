@@ -16,7 +16,7 @@ from ....simulation.specs import Spec
 from ....text.labels import join_labels, make_label
 from ....text.numbers import number
 from ....text.wording import count, shorten_text
-from ...results.cells import CellInfo, by_environment
+from ...results.cells import CellInfo, group_by_environment
 from ...results.log import Log
 from ..panels import Grid, format_omissions, format_round, require_replications
 from ..style import bar_style, get_style, plain_text
@@ -75,11 +75,11 @@ def draw_graph(
     pulls = {cell.key: opened.pulls(cell, at) for cell in selection.cells}
     require_replications(any(map(len, pulls.values())))
 
-    several_environments = len(by_environment(selection.cells)) > 1
+    several_environments = len(group_by_environment(selection.cells)) > 1
     missing = {}
     notes = []
     panels: dict[str, tuple[_Drawing, FloatArray, float, Any]] = {}
-    for environment, cells in by_environment(selection.cells).items():
+    for environment, cells in group_by_environment(selection.cells).items():
         first = cells[0]
         if first.bound is None or first.bound.allocation is None:
             missing[environment] = explain_missing_allocation(first)

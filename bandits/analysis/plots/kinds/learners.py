@@ -9,12 +9,11 @@ import numpy as np
 
 from ....errors import NotLogged
 from ....numerics.arrays import FloatArray
-from ....text.labels import join_labels
 from ....text.wording import count
-from ...results.cells import CellInfo, by_environment, expand_instances
+from ...results.cells import CellInfo, expand_instances, group_by_environment
 from ...results.log import Log
 from ..bands import check_band, format_band_title, summarise_values
-from ..panels import Grid, format_round, require_replications, resolve_log_axes, set_time_axis
+from ..panels import Grid, format_round, name_cell_panels, require_replications, resolve_log_axes, set_time_axis
 from ..style import get_style, line_style, marker, plain_text
 
 if TYPE_CHECKING:
@@ -54,7 +53,7 @@ def draw_learners(
     require_replications(replications)
 
     labels = selection.colour_order
-    groups = by_environment(cells)
+    groups = group_by_environment(cells)
     grid = Grid.of(list(groups), selection.agent_labels)
     for environment, group in groups.items():
         panel = grid.panels[environment]
@@ -95,15 +94,7 @@ def draw_learner_curves(
     cells = [cell for cell in cells if len(regret[cell.key])]
     require_replications(cells)
 
-    groups = by_environment(cells)
-    if len(groups) == 1:
-        titles = {cell.key: cell.get_label("agent") for cell in cells}
-        notes = list(groups)
-    else:
-        titles = {
-            cell.key: join_labels(cell.get_label("agent"), " on ", cell.get_label("environment")) for cell in cells
-        }
-        notes = []
+    titles, notes = name_cell_panels(cells)
     n_bandits = 1 + max(max(cell.assignment, default=0) for cell in cells)
     names = [f"bandit {m}" for m in range(n_bandits)]
     # No legend for a single bandit, or for more bandits than the palette has colours.
@@ -111,7 +102,7 @@ def draw_learner_curves(
         names = []
 
     grid = Grid.of(list(titles.values()), names)
-    for group in groups.values():
+    for group in group_by_environment(cells).values():
         panels = [grid.panels[titles[cell.key]] for cell in group]
         for cell, panel in zip(group, panels, strict=True):
             _draw_curves(panel, cell, regret[cell.key].mean(axis=0))

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from ....errors import NotLogged
-from ...results.cells import CellInfo, by_environment, varied
+from ...results.cells import CellInfo, group_by_environment, varied
 from ...results.coordinates import Coordinate
-from ...results.families import describe_titles, families, format_sweep_values
+from ...results.families import describe_titles, find_families, format_sweep_values
 from ...results.family_rule import hide_values, label_families
 from ...results.grouping import group_by
 from ...results.log import Log
@@ -100,7 +100,8 @@ def _draw_communication(
     if against is not None:
         series = _join_sweep(cells, against, uncounted_reasons)
     else:
-        series = {name: _group_into_series(group, uncounted_reasons) for name, group in by_environment(cells).items()}
+        groups = group_by_environment(cells)
+        series = {name: _group_into_series(group, uncounted_reasons) for name, group in groups.items()}
     grid = Grid.of(list(series), [entry.label for group in series.values() for entry in group])
     colours: dict[str, int] = {}  # a sweep has the colour of its first agent
     for environment, panel in grid.panels.items():
@@ -172,7 +173,7 @@ def _join_sweep(
     cells: Sequence[CellInfo], against: str, uncounted_reasons: Mapping[str, str | None]
 ) -> dict[str, list[_Series]]:
     """Return the legend entries of each panel, with one curve for the cells that differ only in a coordinate."""
-    sweep = families(cells, against)
+    sweep = find_families(cells, against)
     texts = format_sweep_values(sweep.values)
     series: dict[str, list[_Series]] = {}
     for (panel, curve), points in group_by(sweep.points, lambda point: (point.panel, point.curve)).items():

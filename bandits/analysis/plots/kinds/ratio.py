@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ....errors import BadParameter, NotLogged
-from ...results.cells import CellInfo, by_environment
+from ...results.cells import CellInfo, group_by_environment
 from ...results.log import Band, Log
 from ..bands import (
     check_band,
@@ -77,7 +77,7 @@ def draw_ratio(
 
     drawn_cells = [cell for cell in cells if cell.key in bands]
     labels = selection.colour_order
-    groups = by_environment(drawn_cells)
+    groups = group_by_environment(drawn_cells)
     bound_label = mark_conjecture(UNIT_RATIO_LABEL, drawn_cells)
     grid = Grid.of(list(groups), [*selection.agent_labels, bound_label])
     for environment, panel_cells in groups.items():

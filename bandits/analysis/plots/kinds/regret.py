@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ....errors import BadParameter
-from ...results.cells import CellInfo, by_environment, name_quantities
+from ...results.cells import CellInfo, group_by_environment, name_quantities
 from ...results.log import Band
 from ...results.tables import environment_notes
 from ...results.views import LogView
@@ -83,7 +83,7 @@ def draw_regret(
     bounds += [label_upper_bound(cell.agent, cell.upper_bound_status) for cell in _select_upper_bounded(cells, column)]
     by_agent = selection.logged_by_agent(column)
 
-    groups = by_environment(cells)
+    groups = group_by_environment(cells)
     grid = Grid.of(list(groups), [*selection.agent_labels, *bounds])
     for environment, panel_cells in groups.items():
         panel = grid.panels[environment]

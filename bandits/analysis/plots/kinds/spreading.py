@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ....errors import NotLogged
-from ...results.cells import by_environment
+from ...results.cells import group_by_environment
 from ...results.log import Log
 from ..bands import check_band, compute_band, draw_bands, format_band_title, scale_band
 from ..panels import Grid, require_replications, resolve_log_axes, set_time_axis
@@ -45,8 +45,8 @@ def draw_spreading(
     require_replications(cells)
 
     labels = selection.colour_order
-    grid = Grid.of(list(by_environment(cells)), selection.agent_labels)
-    for environment, panel_cells in by_environment(cells).items():
+    grid = Grid.of(list(group_by_environment(cells)), selection.agent_labels)
+    for environment, panel_cells in group_by_environment(cells).items():
         panel = grid.panels[environment]
         shares = {cell.agent: scale_band(bands[cell.key], 1 / (cell.n_learners or 1)) for cell in panel_cells}
         draw_bands(panel, shares, labels)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...results.cells import by_environment
+from ...results.cells import group_by_environment
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import group_by_task, sort_best_first
 from ...results.trials.metric_log import MetricLog, list_curves
@@ -28,4 +28,4 @@ def draw_steps(opened: NeuralLog) -> Figure:
     tasks = group_by_task(opened.variants())
     best = [variant for task in tasks for variant in sort_best_first(opened, task)[:MAX_CURVES]]
     log = MetricLog(opened, list_curves(opened))._round_labels().select([variant.first.trial for variant in best])
-    return draw_regret(log, environments=list(by_environment(log.cells))[:MAX_PANELS])
+    return draw_regret(log, environments=list(group_by_environment(log.cells))[:MAX_PANELS])
