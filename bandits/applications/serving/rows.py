@@ -222,7 +222,7 @@ class Rows:
         """Return the columns of a data frame or a list of dicts under the policy's names; None for other inputs."""
         if is_frame(requests):
             if not self._columns.keys() <= set(requests.columns):
-                requests = flatten_columns(requests, list_nested_columns(requests, whole=self._columns))
+                requests = flatten_columns(requests, list_nested_columns(requests, self._columns, whole=self._columns))
             names = self._match_names({name: name for name in requests.columns})
             if self._columns.keys() <= names.keys():
                 return {name: _get_cells(requests[names[name]]) for name in self._columns}

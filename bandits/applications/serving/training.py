@@ -46,8 +46,8 @@ class Training:
         self._absent = np.full(problem.n_arms, self._unlisted_reward is None)
         self._absent[self._arms] = False
 
-        policy_table = _get_table(problem)
-        other_table = _get_table(simulator.problem)
+        policy_table = get_table(problem)
+        other_table = get_table(simulator.problem)
         self._convert: Callable[[FloatArray], FloatArray]
         if isinstance(policy_table, PairPreparation) and isinstance(other_table, PairPreparation):
             self._convert = _PairConverter(
@@ -174,37 +174,13 @@ def match_arms(label: str, other: Problem, problem: Problem) -> IntArray | None:
 
 def _can_reorder(problem: Problem) -> bool:
     """Return whether nothing but a table's items depends on the order of the arms."""
-    has_items = isinstance(_get_table(problem), PairPreparation)
+    has_items = isinstance(get_table(problem), PairPreparation)
     has_arm_features = problem.context is not None and problem.context.per_arm
     return problem.why_unsupported(_MATCHED_BY_NAME) is None and has_arm_features == has_items
 
 
-def reads_whole_cells(problem: Problem, environment: Spec, other: Problem) -> bool:
-    """Return whether a policy was trained on an environment's columns without `tables_have_multi_hot_columns`."""
-    policy_table = _get_table(problem)
-    other_table = _get_table(other)
-    if policy_table is None or other_table is None:
-        return isinstance(other_table, PairPreparation)
-    if isinstance(policy_table, PairPreparation) or policy_table.separators:
-        return False
-    numbers = {source.column for source in policy_table.sources if source.kind == "number"}
-    has_id_as_number = bool(environment.parameters.get("user") and numbers - other_table.fills.keys())
-    return has_id_as_number or bool(other_table.separators)
-
-
-def reads_whole_records(problem: Problem, other: Problem) -> bool:
-    """Return whether a policy was trained on the text of a nested column, of which another problem has the fields."""
-    own, others = _list_columns(problem), _list_columns(other)
-    prefixes = tuple(f"{name}." for name in own - others)
-    return any(name.startswith(prefixes) for name in others - own)
-
-
-def _list_columns(problem: Problem) -> set[str]:
-    table = _get_table(problem)
-    return set() if table is None else {*(source.column for source in table.sources), *table.hashed}
-
-
-def _get_table(problem: Problem) -> Preparation | None:
+def get_table(problem: Problem) -> Preparation | None:
+    """Return the preparation of a problem's table; None without a table."""
     return None if problem.preparation is None else problem.preparation()
 
 
