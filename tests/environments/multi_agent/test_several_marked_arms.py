@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from bandits import agent, environment, register_agent, simulate
+from bandits import Streams, agent, environment, register_agent, simulate
 from bandits.errors import BanditsError
 
 WORST, ARM_BITS, HORIZON = 4, 3, 12
@@ -139,3 +139,27 @@ def test_mark_that_is_sent_only_in_the_last_round_gets_no_warning():
             return arms if t == HORIZON else (0, 0)
 
     assert "marked arm" not in str(play(Late))
+
+
+def test_tensor_with_one_entry_is_a_single_arm():
+    torch = pytest.importorskip("torch")
+    received = []
+
+    class Sampled(Sender):
+        def send(self, t):
+            return self.view.as_arm(torch.tensor([1])), self.view.as_arm(torch.tensor([1, 2]))
+
+        def receive(self, t, sender, message):
+            received.append(message)
+
+    play(Sampled)
+
+    assert (1, [1, 2]) in received
+
+
+def test_network_that_was_pickled_without_marks_can_have_learners():
+    streams = Streams(size=2)
+    team = environment("collaborative", means=[[0.1, 0.2, 0.3, 0.4, 0.5]], n_learners=2).build(streams)
+    vars(team.problem.network).pop("_arm_marks", None)
+
+    assert agent(Sender).build(team.problem, streams).act(1, None).shape == (2, 2)
