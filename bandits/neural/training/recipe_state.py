@@ -18,6 +18,11 @@ from ...simulation.declaring.definitions import list_user_recipes
 from ..randomness import randomness_kept
 from .recipe import Recipe
 
+_NO_FINGERPRINT = (
+    "recipe '{}' has no fingerprint, so its models are trained again in each process: do not let the recipe call eval, "
+    "or read a global object such as an open file or a lock"
+)
+
 
 class _Use(NamedTuple):
     """A recipe's state, values and pattern of time stamps before a use, and its code after that use."""
@@ -82,20 +87,15 @@ class RecipeStates:
         digest = (code.redacted or key_digest(code.digest)) if code.has_secret else code.digest  # logs hold the key
 
         if not (digest := digest or hash_plugins(module)):
-            warn_at_caller(
-                f"recipe '{recipe.name}' has no fingerprint, so its models are trained again in each process: do not "
-                "let the recipe call eval, or read a global object such as an open file or a lock",
-                AdviceWarning,
-            )
+            if load is None:  # the function is in no key
+                warn_at_caller(_NO_FINGERPRINT.format(recipe.name), AdviceWarning)
             digest = str(self._fingerprint_with_teachers(target, fingerprint_in_process).digest)
         return self._initial_states.get(digest, digest)
 
-    def _fingerprint_with_teachers(
-        self, target: object, take_fingerprint: Callable[[object], Fingerprint]
-    ) -> Fingerprint:
-        code = take_fingerprint(target)
+    def _fingerprint_with_teachers(self, target: object, take: Callable[[object], Fingerprint]) -> Fingerprint:
+        code = take(target)
         if self._cache_module in code.installed:  # the recipe may ask for any other model, such as a teacher
-            return take_fingerprint((target, [other.target for _, other in sorted(list_user_recipes().items())]))
+            return take((target, [other.target for _, other in sorted(list_user_recipes().items())]))
         return code
 
 

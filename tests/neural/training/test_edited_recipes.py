@@ -217,6 +217,15 @@ def test_change_inside_an_unreadable_global_is_an_edit(load_text, monkeypatch):
                 assert train_weight() == -2 * sign
 
 
+@pytest.mark.filterwarnings("error")
+def test_lock_of_the_function_that_loads_a_recipe_gets_no_warning(load_text, monkeypatch):
+    module = load_text(RECIPE.replace("lambda: Descent", "lambda: LOCK and Descent") + "\nLOCK = threading.Lock()\n")
+    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+
+    assert train_weight() == train_weight() == -2
+    assert len(module.LOSSES) == 4
+
+
 def test_constructor_may_refuse_to_run_twice(load_text, monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     load_text(construct_with("self.factor = int(os.getenv('SIGN'))", "os.mkdir(str(self.factor))"))
