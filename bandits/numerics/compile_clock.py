@@ -10,14 +10,17 @@ import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
-from dataclasses import dataclass
 from functools import cache
+from types import SimpleNamespace
 from typing import Any
 
 from .numba_internals import optional
 
 Clock = Callable[[], float]
 Watcher = Callable[[bool], object]  # gets True at a start, and False at the end
+
+# The wall time in which this process has compiled kernels that other processes can now load from disk
+cached_compilation = SimpleNamespace(seconds=0.0)
 
 
 class Stopwatch:
@@ -34,16 +37,6 @@ class Stopwatch:
             self._started_at = self._clock()
         else:
             self.seconds += self._clock() - self._started_at
-
-
-@dataclass
-class CachedCompilation:
-    """The wall ``seconds`` in which this process has compiled kernels that other processes can now load from disk."""
-
-    seconds: float = 0.0
-
-
-cached_compilation = CachedCompilation()
 
 
 @contextmanager
