@@ -36,9 +36,7 @@ class Backlog:
     @property
     def seconds(self) -> float:
         """Predicted core seconds of the replications that were not handed out yet."""
-        if self.estimate is None:
-            return 0.0
-        return self.predict_seconds(self.estimate.seconds)
+        return self.predict_seconds(self.estimate.seconds if self.estimate else 0.0)
 
     def predict_seconds(self, guess: float) -> float:
         """Return `seconds`, where a replication takes ``guess`` seconds unless its time was measured."""

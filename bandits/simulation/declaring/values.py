@@ -102,6 +102,8 @@ def are_equal_declarations(now: Any, then: Any) -> bool:
     """
     if isinstance(now, Mapping) and isinstance(then, Mapping):
         names = (now.keys() | then.keys()) - ({"defaults", "labels"} - then.keys()) - {"input_notes"}
+        if "parameters" in then and "release" not in then:  # a resumed spec only states the release of its run
+            names.discard("constructs")
         return all(are_equal_declarations(now.get(name), then.get(name)) for name in names)
     if isinstance(now, list) and isinstance(then, list):
         return now == then or (len(now) == len(then) and all(map(are_equal_declarations, now, then)))
@@ -217,7 +219,7 @@ def _read_literal(value: ast.expr) -> Any:
         }
     if isinstance(value, ast.Name) and value.id in ("true", "false", "null"):  # as in JSON, and in messages
         return json.loads(value.id)
-    if _is_name(value.func if isinstance(value, ast.Call) else value):
+    if _is_name(value.func if isinstance(value, ast.Call) else value) or getattr(value, "value", None) is ...:
         return ast.unparse(value)
     return ast.literal_eval(value)
 
