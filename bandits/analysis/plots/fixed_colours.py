@@ -27,7 +27,7 @@ def choose_looks(log: LogView, colours: Mapping[str, Any]) -> tuple[Look, ...]:
 
     looks: list[Look] = []
     for i, (label, cell) in enumerate(cells.items()):
-        matches = [name for name in fixed if name in cell.list_names("agent")]
+        matches = [name for name in fixed if name in cell.list_further_names("agent")]
         if not matches:
             colour = choose_colour(palette, i)
             if colour in fixed.values():
@@ -40,7 +40,7 @@ def choose_looks(log: LogView, colours: Mapping[str, Any]) -> tuple[Look, ...]:
             look = Look(next(spare_patterns), look.colour)
         looks.append(look)
 
-    if fixed and not any(cell.list_names("agent") & fixed.keys() for cell in cells.values()):
+    if fixed and not any(cell.list_further_names("agent") & fixed.keys() for cell in cells.values()):
         warn_at_caller(f"colours names no agent of this run, which has {', '.join(cells):.200}")
     return tuple(looks)
 

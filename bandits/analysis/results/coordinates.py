@@ -111,13 +111,6 @@ def is_number(value: object) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool)
 
 
-def is_matrix(value: object) -> bool:
-    """Return whether a value is a matrix, a list of edges or a stored graph."""
-    if isinstance(value, dict):
-        return "graph_edges" in value
-    return isinstance(value, list) and any(isinstance(row, list) for row in value)
-
-
 def make_value_key(value: Any) -> float | str:
     """Return a hashable key for a coordinate's value. 1 and 1.0 have the same key, and True has another."""
     return value if is_number(value) else json.dumps(value)

@@ -8,30 +8,35 @@ from typing import Any
 
 from ...io.store.run_record import RunRecord
 from ...simulation.declaring.values import format_parameters
-from ...text.labels import get_title, make_label, protect_titles, split
-from .cells import KINDS, CellInfo, list_class_aliases
+from ...text.labels import get_parts, get_title, make_label, protect_titles, split
+from .cells import CellInfo, list_class_aliases
 from .swept_defaults import list_nested_specs
 
 StoredSpec = Mapping[str, Any]  # an environment, agent or trial, as in run.json
 
 
+def collect_titles(records: Collection[RunRecord]) -> set[str]:
+    """Return the typed titles of runs. "UCB(c=2)" is left out if it continues what an older run shows as a sweep."""
+    typed = {title for record in records for title in record.titles}
+    specs = (spec for record in records for spec in (*record.environments, *record.agents, *record.trials))
+    parts = (get_parts(read_title(spec, typed)) for spec in specs if spec.get("title"))
+    sweeps = tuple({f"{title}(" for title, values, _ in parts if values and title not in typed})
+    return {title for title in typed if not title.startswith(sweeps)}
+
+
 def mark_titles(cells: Sequence[CellInfo], specs: Sequence[StoredSpec], typed: Collection[str]) -> list[CellInfo]:
-    """Mark the titles in the labels of one run. ``typed`` is the entry ``titles`` of run.json."""
+    """Mark the titles in the labels of one run. ``typed`` comes from `collect_titles`."""
     titled = {spec["title"]: read_title(spec, typed) for spec in specs if spec.get("title")}
     inner_specs = (inner for spec in specs for inner in list_nested_specs(spec["parameters"].values()))
     inner_titles = {get_title(read_title(spec, typed)) for spec in inner_specs if spec.get("title")}
 
-    marked = []
-    for cell in cells:
-        labels: dict[str, Any] = {}
-        for kind in KINDS:
-            stored = getattr(cell, kind)
-            labels[kind] = protect_titles(titled.get(stored, stored), inner_titles, after="=")
-        marked.append(replace(cell, **labels))
-    return marked
+    def mark(label: str) -> str:
+        return protect_titles(titled.get(label, label), inner_titles, after="=")
+
+    return [replace(cell, agent=mark(cell.agent), environment=mark(cell.environment)) for cell in cells]
 
 
-def read_trial_titles(record: RunRecord) -> dict[str, str]:
+def read_trial_titles(record: RunRecord, typed: Collection[str]) -> dict[str, str]:
     """Return the marked label of each titled trial, by its text. A method's name or ``+lora(r=2)`` is no title."""
     added = tuple(
         f"{call['method']}({format_parameters({name: value for name, value in call.items() if name != 'method'})})"
@@ -40,7 +45,7 @@ def read_trial_titles(record: RunRecord) -> dict[str, str]:
     labels = {}
     for spec in record.trials:
         if spec.get("title") and not spec["title"].startswith(added):
-            label = read_title(spec, record.titles)
+            label = read_title(spec, typed)
             if get_title(label) != spec["parameters"].get("method"):
                 labels[spec["title"]] = label
     return labels

@@ -10,8 +10,7 @@ from typing import Any
 
 from ...simulation.declaring.values import format_for_label
 from ...text.labels import as_call, format_matrices, join_labels, make_label, number_namesakes, round_labels
-from .cells import KINDS, CellInfo, flatten_nested
-from .coordinates import is_matrix
+from .cells import KINDS, CellInfo, flatten_nested, is_matrix
 from .grouping import group_by
 from .swept_defaults import list_nested_specs
 from .titles import StoredSpec, read_title

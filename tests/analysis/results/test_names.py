@@ -13,10 +13,11 @@ import pytest
 
 from bandits import Experiment, agent, environment, load, register_agent, run, simulate
 from bandits.analysis.results import families
-from bandits.analysis.results.cells import by_environment
+from bandits.analysis.results.cells import by_environment, flatten_nested
 from bandits.analysis.results.tables import pivot_tables
 from bandits.analysis.results.titles import read_title
 from bandits.cli import main
+from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume
 from bandits.scheduler import Settings
 from bandits.text.labels import get_parts, protect_titles
@@ -82,7 +83,9 @@ def test_titles_with_one_stem_have_their_own_rows_but_are_selected_together():
     assert log.relabel({"Ours": "New"}).agent_labels == ["New", "Ours (no wait)"]
 
 
-@pytest.mark.parametrize("titles", [("W (short)", "W (long)"), ("W (1 step)", "W (2 steps)"), ("W", "W (c=2)")])
+@pytest.mark.parametrize(
+    "titles", [("W (short)", "W (long)"), ("W (1 step)", "W (2 steps)"), ("W", "W (c=2)"), ("W", "W (2)")]
+)
 def test_titles_that_name_the_values_of_a_sweep_share_a_curve(titles):
     log = play(COINS, [agent(Waiting, c=c).named(title) for c, title in enumerate(titles, 1)])
     assert read_rows(log, "c") == {"W": {1: 1, 2: 2}}
@@ -277,7 +280,8 @@ def test_label_that_renames_nothing_gets_a_warning():
     log = play(COINS, [agent(Waiting, c=c).named(f"W (c={c})") for c in (1, 3)])
     with pytest.warns(UserWarning, match="'Ours' is not used"):
         assert log.relabel({"waiting": "Ours"}).agent_labels == log.agent_labels
-    assert log.relabel({"waiting": "Ours", "W (c=1)": "A", "W (c=3)": "B"}).agent_labels == ["A", "B"]
+    labels = {"waiting": "Ours", "W (c=1)": "A", "W (c=3)": "B"}
+    assert log.relabel(labels).relabel(labels).agent_labels == ["A", "B"]
 
 
 def test_titles_of_other_instances_cost_no_pattern(monkeypatch):
@@ -285,3 +289,28 @@ def test_titles_of_other_instances_cost_no_pattern(monkeypatch):
     label = protect_titles("layer(of=I (7), n=2)", [f"I ({k})" for k in range(1000)], after="=")
     assert "I (7)" in label and "I (7)" not in get_parts(label)[1]
     assert spy.compile.call_count == 1
+
+
+def test_caption_lists_no_titles_of_a_grid():
+    grid = [agent(Waiting, c=c).named(f"W (c={c})") for c in range(9)]
+    caption = play(COINS, [*grid, agent("ucb1").named("Base")]).table("waiting.c").caption
+    assert re.findall(r"\S+ has c=", caption) == ["Base has c="]
+
+
+def test_new_run_continues_the_typed_sweep_of_an_older_run(tmp_path):
+    for name, values in {"old": (1, 2), "new": (3,)}.items():
+        store(tmp_path / name, [COINS], [agent(Waiting, c=c).named(f"W(c={c})") for c in values])
+    old = RunFolder(tmp_path / "old")
+    old.write_facts({name: value for name, value in old.facts().items() if name != "titles"})
+    assert read_rows(load([tmp_path / "old", tmp_path / "new"]), "c") == {"W": {1: 1, 2: 2, 3: 3}}
+
+
+def test_figure_takes_the_rounded_form_of_a_title():
+    log = play(COINS, [agent(Waiting, c=c).named(f"W (c={c})") for c in (1 / 3, 2 / 3)])
+    figure = log.plot(agents=["W (c=0.333)"], colours={"W (c=0.333)": "red"}, bound=False)
+    (line,), labels = figure.axes[0].get_legend_handles_labels()
+    assert (line.get_color(), labels) == ("#FF0000", [f"W (c={1 / 3})"])
+
+
+def test_shortened_list_of_a_nested_agent_is_plain_data():
+    assert flatten_nested({"inner": "mine(w=[0, ..., 39])"})["inner.w"] == [0, "...", 39]
