@@ -1,10 +1,14 @@
-"""Base classes with the default methods of an environment."""
+"""Base classes with the default methods of an environment, and helpers for its parameters."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar
 
+import numpy as np
+from numpy.typing import ArrayLike
+
+from bandits.errors import warn_at_caller
 from bandits.io.tables.files import add_digest
 from bandits.protocol import Bound, FloatArray
 
@@ -31,8 +35,14 @@ class FromTable(BaseEnvironment):
         self.note = " ".join(filter(None, (self.note, *sentences))) or None
 
 
-def add_log_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
+def warn_if_set(name: str, value: ArrayLike, default: float, condition: str, remedy: str) -> None:
+    """Warn of a changed parameter that has no effect. It is not refused, as other cells of a sweep may need it."""
+    if not np.array_equal(value, default):
+        warn_at_caller(f"{name} has no effect {condition}: {remedy}, or leave out {name}")
+
+
+def add_log_digest(parameters: Mapping[str, Any], *, reads_features: bool = True) -> dict[str, Any]:
     """Add the digest of a log. Each record in the default column ``action`` is one arm, as in a named column."""
     features = parameters.get("features")
-    has_no_features = isinstance(features, list | tuple) and not features
-    return add_digest(parameters, uses_others=not has_no_features, whole=["action"])
+    uses_others = reads_features and not (isinstance(features, list | tuple) and not features)
+    return add_digest(parameters, uses_others=uses_others, whole=[parameters.get("action") or "action"])

@@ -23,11 +23,10 @@ from typing import Any
 import numpy as np
 
 from bandits import register_environment
-from bandits.io.tables.files import add_digest
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from .._base import FromTable
+from .._base import FromTable, add_log_digest
 from ..contextual._click_logs.replay import Replay
 from ._pages import LIMITS, read_page_log
 
@@ -50,7 +49,7 @@ class LoggedPages(FromTable):
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
     """
 
-    resolve = staticmethod(partial(add_digest, uses_others=False, whole=["action"]))
+    resolve = staticmethod(partial(add_log_digest, reads_features=False))
     examples = ({"data": "shop_like"},)
     regret_unknown = True
     note = (

@@ -39,7 +39,7 @@ from bandits.numerics.kernels import FEW_LANES, argmax, exp, inner_products, inv
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Context, FloatArray, IntArray, Problem
 
-from .._idle_parameters import warn_if_set
+from .._base import warn_if_set
 from .._labels import Axes, resolve_labels
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import validate_noise_levels

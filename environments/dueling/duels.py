@@ -30,7 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, FloatArray, IntArray, Problem
 from bandits.theory.best_arm import information_needed
 
-from .._idle_parameters import warn_if_set
+from .._base import warn_if_set
 from .._labels import Axes, align_parameters
 from ..stochastic._arms import Arms
 from ._votes import fit_ratings
