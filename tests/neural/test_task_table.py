@@ -91,6 +91,16 @@ def test_runs_together_average_only_complete_methods_and_one_direction(tmp_path)
     assert load([cola, wiki]).table().columns == ["trainable", "CoLA matthews", "wiki loss"]
 
 
+def test_titled_sweeps_of_two_seeds_are_named_by_their_runs(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    ours = trial("scored", options={"r": 2}, text="CoLA").named("Ours")
+    for seed in (0, 1):
+        study = NeuralExperiment(name="glue", trials=[ours], replications=2, seed=seed)
+        run(study.sweep("*.lr", [0.1, 1.0]), f"s{seed}", settings=SERIAL)
+
+    assert [row for _, row in load(["s0", "s1"]).table("lr", column="loss").rows] == ["Ours of s0", "Ours of s1"]
+
+
 def test_mean_of_a_trial_that_has_failed_later_is_marked_and_not_averaged(tmp_path):
     log = play(tmp_path / "run", ["MNLI"])
     facts = log.trials[1]

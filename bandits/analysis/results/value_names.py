@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from ...simulation.declaring.values import format_for_label
-from ...text.labels import as_call, format_matrices, join_labels, make_label, number_namesakes, round_labels
+from ...text.labels import as_call, format_matrices, has_titles, join_labels, make_label, number_namesakes, round_labels
 from .cells import KINDS, CellInfo, flatten_nested, is_matrix
 from .grouping import group_by
 from .swept_defaults import list_nested_specs
@@ -29,14 +29,15 @@ def name_values(cells: Sequence[CellInfo], specs: Sequence[StoredSpec], typed: C
         for path, column in values.items():
             if any(value != column[0] for value in column):
                 matrices = [json.dumps(value) for value in column if is_matrix(value)]
-                names[f"{kind}.{path}"] = format_matrices(matrices, by_label) | _name_calls(column, path, specs, typed)
+                calls = _name_calls(column, kind, path, specs, typed)
+                names[f"{kind}.{path}"] = format_matrices(matrices, by_label) | calls
 
     files = _find_graph_files(cells, specs)
     return [replace(cell, value_names=names, graph_files=files.get(cell.environment, {})) for cell in cells]
 
 
 def _name_calls(
-    values: Sequence[Any], path: str, specs: Sequence[StoredSpec], typed: Collection[str]
+    values: Sequence[Any], kind: str, path: str, specs: Sequence[StoredSpec], typed: Collection[str]
 ) -> dict[str, str]:
     """Name the nested agents or environments among a parameter's values as they were declared, by their JSON."""
     nested = list_nested_specs(spec["parameters"].get(path) for spec in specs)
@@ -55,6 +56,8 @@ def _name_calls(
             names[json.dumps(call)] = _name_spec(spec, typed)
         elif call in defaults:
             names[json.dumps(call)] = played[path]
+    if kind == "environment" and not any(map(has_titles, names.values())):
+        return {}  # only titles and files replace the stored form of an environment
     rounded = round_labels(names.values())
     return number_namesakes({call: str(rounded[name]) for call, name in names.items()})
 

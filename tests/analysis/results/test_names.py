@@ -131,11 +131,24 @@ def test_list_of_graphs_has_the_names_of_its_files(tmp_path):
     assert [cell.key for cell in log.select(environments=["graphs=[star.txt, cycle]"]).cells] == [log.cells[0].key]
 
 
-def test_pivot_keeps_the_stored_form_of_nested_environments():
+def test_untitled_nested_environments_keep_their_stored_form():
     arms = [environment("gaussian", means=[0, 1, 2], sd=sd) for sd in (2, 3)]
     log = play([environment("graph_feedback", of=inner, graph="cycle") for inner in arms], "ucb1")
     assert list(log.pivot("of").columns) == [cell.environment_parameters["of"] for cell in log.cells]
-    assert log.table("of").columns == [inner.label for inner in arms]
+    assert log.table("of").columns == list(log.pivot("of").columns)
+
+
+def test_title_of_a_nested_environment_heads_a_table_and_leaves_the_index_of_a_pivot():
+    layers = [environment("multi_agent", of=COINS.named("Coins (a)"), n_learners=n) for n in (2, 4)]
+    assert list(play(layers, "ucb1").pivot("n_learners").index) == [("multi_agent", "ucb1")]
+
+    other = environment("multi_agent", of=COINS.with_parameters(means=[0.5, 1]).named("Coins (b)"), n_learners=2)
+    assert play([layers[0], other], "ucb1").table("of").columns == ["Coins (a)", "Coins (b)"]
+
+
+def test_caption_spells_out_no_matrix_of_a_titled_point():
+    log = play(COINS, [agent(WithOption, option=[[0, 1], [start, 0.5]]).named(f"W {start}") for start in (20, 3)])
+    assert " has option=" not in log.table("option").caption
 
 
 def test_folder_tells_a_typed_title_from_a_sweep_also_after_resuming(tmp_path):
