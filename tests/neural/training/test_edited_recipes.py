@@ -2,7 +2,9 @@
 
 import itertools
 import sqlite3
+import sys
 from contextlib import closing
+from types import ModuleType
 from unittest.mock import Mock
 
 import pytest
@@ -146,6 +148,17 @@ def test_other_recipe_without_a_fingerprint_is_found_only_in_its_process(load_te
     monkeypatch.setattr("bandits.io.plugins.fingerprint._SESSION", "another process")
     with pytest.warns(AdviceWarning):
         assert not is_trained("descent")
+
+
+@pytest.mark.filterwarnings("ignore::bandits.errors.AdviceWarning")
+def test_change_in_a_locally_imported_module_is_an_edit_of_a_recipe_with_a_lock(load_text, monkeypatch):
+    monkeypatch.setitem(sys.modules, "slopes", slopes := ModuleType("slopes"))
+    module = load_text(WITH_LOCK.replace("return +2 * SIGN", "import slopes; return slopes.SIGN"))
+    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+
+    for slopes.SIGN in (1, 1, -1, -1):
+        assert train_weight() == -2 * slopes.SIGN
+    assert len(module.LOSSES) == 1 + 2 * 4
 
 
 def construct_with(*statements):
