@@ -156,6 +156,17 @@ def test_later_class_that_cannot_play_is_no_edit(notebook, body):
     assert simulate_regrets([player]) == [0]
 
 
+def test_later_class_whose_constructor_binds_its_methods_is_an_edit(notebook):
+    declared = agent(notebook(FIXED.format(arm=0)).FixedArm)
+    notebook("""
+class FixedArm:
+    def __init__(self, n_arms):
+        self.select_arm = lambda: 1
+        self.update = lambda arm, reward: None
+""")
+    assert simulate_regrets([declared]) == [0]
+
+
 def test_edit_with_a_misspelt_method_ends_in_its_error(notebook):
     declared = agent(notebook(FIXED.format(arm=0)).FixedArm)
     notebook(FIXED.format(arm=1).replace("def act", "def akt"))
