@@ -40,10 +40,9 @@ def _list_releases(job: Job) -> list[str]:
     """In the worker, return the last release of each version of the classes that a job constructs, newest first."""
     with record_versions() as constructed, suppress(PlayError):
         job.run(0, job.block)
-    last_releases = {
-        vars(former).get("last_release") for cls in constructed for former in get_former_versions(cls).values()
-    }
-    return [release for release in reversed(RELEASES) if release in {*last_releases, __version__}]
+    former_classes = [former for cls in constructed for former in get_former_versions(cls).values()]
+    last_releases = {__version__, *(vars(former).get("last_release") for former in former_classes)}
+    return [release for release in reversed(RELEASES) if release in last_releases]
 
 
 def restore_played_release(

@@ -47,7 +47,7 @@ class Comparison:
             return None
         self._seen.add(address)
 
-        layout = self._records.get_layout(self._records.find_object_kind(type(instance)))
+        layout = self._records.find_layout(type(instance))
         for name, field in layout.fields.items():
             is_set = bool(read_value(address + field.offset, INT))
             if is_set != hasattr(instance, name):

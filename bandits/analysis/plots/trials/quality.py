@@ -214,9 +214,8 @@ def _name_curves(variants: Sequence[Variant]) -> list[str]:
         return names
 
     alike = group_by(variants, lambda variant: (get_method_name(variant), hide_values(get_shown_name(variant))))
-    for (method, _), group in alike.items():  # "DDIM 10" and "DDIM 20" are points of their method's curve
-        title, *others = set(map(get_shown_name, group))
-        labels |= {variant.key: method if others else title for variant in group}
+    for group in alike.values():  # "DDIM 10" and "DDIM 20" are points of their method's curve
+        labels |= dict.fromkeys((variant.key for variant in group), get_shown_name(*group))
     return [labels[variant.key] for variant in variants]
 
 
