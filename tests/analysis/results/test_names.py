@@ -146,6 +146,13 @@ def test_title_of_a_nested_environment_heads_a_table_and_leaves_the_index_of_a_p
     assert play([layers[0], other], "ucb1").table("of").columns == ["Coins (a)", "Coins (b)"]
 
 
+def test_caption_tells_long_values_of_titled_points_apart():
+    arms = {name: COINS.with_parameters(means=[0.5, best]) for name, best in (("hard", 0.6), ("easy", 0.9))}
+    teams = [environment("multi_agent", of=inner, n_learners=2).named(name) for name, inner in arms.items()]
+    table = play(teams, "ucb1").table("of")
+    assert all(f"{name} has of={column}." in table.caption for name, column in zip(arms, table.columns, strict=True))
+
+
 def test_caption_spells_out_no_matrix_of_a_titled_point():
     log = play(COINS, [agent(WithOption, option=[[0, 1], [start, 0.5]]).named(f"W {start}") for start in (20, 3)])
     assert " has option=" not in log.table("option").caption
