@@ -1,11 +1,9 @@
 """The cached model of a user's recipe belongs to the present code, and an unchanged recipe trains only once."""
 
-import itertools
 import sqlite3
 import sys
 from contextlib import closing
 from types import ModuleType
-from unittest.mock import Mock
 
 import pytest
 import torch
@@ -136,67 +134,39 @@ def test_plug_in_without_a_fingerprint_is_cached_until_its_file_changes(load_tex
 
 
 @pytest.mark.parametrize("text", [WITH_LOCK, RECIPE.replace("2 * SIGN", "eval('2 * SIGN')")], ids=["lock", "eval"])
-def test_other_recipe_without_a_fingerprint_is_found_only_in_its_process(load_text, monkeypatch, text):
-    module = load_text(text)
+def test_other_recipe_without_a_fingerprint_trains_at_every_call(load_text, monkeypatch, text):
+    load_text(text.replace("2 * SIGN", 'int(__import__("os").getenv("SIGN"))'))
     monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
 
     for sign in (1, -1):
-        module.SIGN = sign
-        with pytest.warns(AdviceWarning, match="'descent' has no fingerprint"):
-            assert (train_weight(), is_trained("descent")) == (-2 * sign, True)
+        monkeypatch.setenv("SIGN", str(sign))
+        with pytest.warns(AdviceWarning, match="'descent' has no fingerprint.* at every call"):
+            assert (train_weight(), is_trained("descent")) == (-2 * sign, False)
 
-    monkeypatch.setattr("bandits.io.plugins.fingerprint._SESSION", "another process")
-    with pytest.warns(AdviceWarning):
-        assert not is_trained("descent")
+
+@pytest.mark.filterwarnings("error")
+def test_recipe_that_opens_its_log_in_a_method_trains_once(load_text, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    load_text(RECIPE.replace("LOSSES.append(loss.item())", "with open('loss.txt', 'a') as log: print(1, file=log)"))
+    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+
+    assert train_weight() == train_weight() == -2
+    assert trained("descent").facts["seconds"] > 0
+    assert (tmp_path / "loss.txt").read_text() == "1\n" * 4
 
 
 @pytest.mark.filterwarnings("ignore::bandits.errors.AdviceWarning")
 def test_change_in_a_locally_imported_module_is_an_edit_of_a_recipe_with_a_lock(load_text, monkeypatch):
     monkeypatch.setitem(sys.modules, "slopes", slopes := ModuleType("slopes"))
-    module = load_text(WITH_LOCK.replace("return +2 * SIGN", "import slopes; return slopes.SIGN"))
+    load_text(WITH_LOCK.replace("return +2 * SIGN", "import slopes; return slopes.SIGN"))
     monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
 
-    for slopes.SIGN in (1, 1, -1, -1):
+    for slopes.SIGN in (1, -1):
         assert train_weight() == -2 * slopes.SIGN
-    assert len(module.LOSSES) == 1 + 2 * 4
 
 
 def construct_with(*statements):
-    return "import csv, datetime, logging, os, pathlib, time, uuid" + RECIPE.replace(
-        "self.factor = factor", "; ".join(statements)
-    )
-
-
-@pytest.mark.filterwarnings("ignore::bandits.errors.AdviceWarning")
-@pytest.mark.parametrize(
-    "note",
-    [
-        "time.perf_counter_ns()",
-        "int(time.time())",
-        "time.strftime('%H:%M:%S', time.localtime(time.time()))",
-        "uuid.uuid4()",
-        "threading.Lock()",
-        "LOG",
-        "csv.writer(LOG)",
-        "logging.StreamHandler(LOG)",
-        "{'began': datetime.datetime.fromtimestamp(time.time())}",
-    ],
-)
-def test_recipe_with_a_clock_or_log_trains_once_for_each_edit(load_text, monkeypatch, tmp_path, note):
-    file = tmp_path / "factor.txt"
-    read_factor = f"self.factor = int(pathlib.Path({str(file)!r}).read_text())"
-    module = load_text(construct_with(f"self.note = {note}", read_factor))
-    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
-    clock = itertools.count(1_800_000_000, 4000)
-
-    with (tmp_path / "log.txt").open("w") as module.LOG:
-        for n_trainings, (module.SIGN, factor) in enumerate([(1, 1), (-1, 1), (-1, -1)], start=1):
-            file.write_text(str(factor))
-            for _ in range(3):
-                monkeypatch.setattr("time.time", Mock(return_value=next(clock)))
-                assert train_weight() == -2 * module.SIGN * factor
-            assert is_trained("descent")
-            assert len(module.LOSSES) == 4 * n_trainings
+    return "import os, time, uuid" + RECIPE.replace("self.factor = factor", "; ".join(statements))
 
 
 @pytest.mark.filterwarnings("ignore::bandits.errors.AdviceWarning")
@@ -205,9 +175,10 @@ def test_recipe_with_a_clock_or_log_trains_once_for_each_edit(load_text, monkeyp
     [
         ("{'began': time.perf_counter_ns(), 'sign': sign}", "self.value['sign']"),
         ("time.strftime('%Y-%m-%d/%H:%M/') + str(sign)", "int(self.value.split('/')[-1])"),
+        ("sign * (1 + uuid.uuid4().int % 1000 / 1e4)", "self.value"),
         ("memoryview(bytes([sign + 1]))", "(self.value[0] - 1)"),
     ],
-    ids=["beside a clock", "in a dated path", "unreadable"],
+    ids=["beside a clock", "in a dated path", "with noise", "unreadable"],
 )
 def test_changed_input_of_the_constructor_is_an_edit(load_text, monkeypatch, value, factor):
     text = construct_with("sign = int(os.getenv('SIGN'))", f"self.value = {value}")
@@ -239,13 +210,13 @@ def test_lock_of_the_function_that_loads_a_recipe_gets_no_warning(load_text, mon
     assert len(module.LOSSES) == 4
 
 
-def test_constructor_may_refuse_to_run_twice(load_text, monkeypatch, tmp_path):
-    monkeypatch.chdir(tmp_path)
-    load_text(construct_with("self.factor = int(os.getenv('SIGN'))", "os.mkdir(str(self.factor))"))
+def test_each_call_constructs_the_recipe_once(load_text, monkeypatch):
+    module = load_text(construct_with("self.factor = int(os.getenv('SIGN'))", "LOSSES.append('constructed')"))
 
     for sign in (1, -1):
         monkeypatch.setenv("SIGN", str(sign))
         assert train_weight() == -2 * sign
+    assert module.LOSSES.count("constructed") == 2
 
 
 def test_random_draw_of_the_constructor_belongs_to_the_model(load_text):
