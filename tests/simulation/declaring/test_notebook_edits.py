@@ -145,22 +145,41 @@ def test_declared_study_plays_the_edit_of_a_class_without_a_decorator(notebook, 
     assert simulate_regrets([first]) == [10]
 
 
-@pytest.mark.parametrize("body", ["pass", "def update(self, x): pass", "def select(self, columns): pass"])
+@pytest.mark.parametrize(
+    "body",
+    [
+        "pass",
+        "def update(self, x): pass",
+        "def select(self, columns): pass",
+        "def pull(self): return 1\n    def feedback(self, arm, reward): pass",
+        "def fit(self, optimiser): optimiser.step(); self.step = optimiser.count",
+        "def __init__(self): self.clear()\n    def clear(self): self.step = 0",
+    ],
+)
 def test_later_class_that_cannot_play_is_no_edit(notebook, body):
     notebook("class Steady:\n    problem = Problem(n_arms=2)\n    def step(self, arm): return 1.0, 0.5")
     names = notebook(FIXED.format(arm=0))
     player, arms = agent(names.FixedArm), environment(names.Steady)
     notebook(f"class FixedArm:\n    {body}\nclass Steady:\n    {body}")
-    assert simulate_regrets([player]) + simulate_regrets([player], arms) == [10, 5]
+    with pytest.warns(UserWarning, match="plays the former definition") as caught:
+        assert simulate_regrets([player]) + simulate_regrets([player], arms) == [10, 5]
+    assert {str(warning.message).split()[0] for warning in caught} == {"'fixed_arm'", "'steady'"}
     notebook(FIXED.format(arm=1))
     assert simulate_regrets([player]) == [0]
 
 
-def test_later_class_whose_constructor_binds_its_methods_is_an_edit(notebook):
+@pytest.mark.parametrize(
+    "head",
+    [
+        "class FixedArm:\n    def __init__(self, n_arms):",
+        "class FixedArm:\n    def __init__(self, n_arms): self.bind()\n    def bind(self):",
+        "from dataclasses import dataclass\n@dataclass\nclass FixedArm:\n    n_arms: int\n    def __post_init__(self):",
+    ],
+    ids=["constructor", "helper", "dataclass"],
+)
+def test_later_class_whose_constructor_binds_its_methods_is_an_edit(notebook, head):
     declared = agent(notebook(FIXED.format(arm=0)).FixedArm)
-    notebook("""
-class FixedArm:
-    def __init__(self, n_arms):
+    notebook(f"""{head}
         self.select_arm = lambda: 1
         self.update = lambda arm, reward: None
 """)
@@ -177,7 +196,8 @@ def test_edit_with_a_misspelt_method_ends_in_its_error(notebook):
 def test_class_under_another_registered_name_is_no_edit(notebook):
     declared = agent(notebook(FIXED.format(arm=0)).FixedArm)
     notebook('@register_agent("other")' + FIXED.format(arm=1))
-    assert simulate_regrets([declared]) == [10]
+    with pytest.warns(UserWarning, match="'fixed_arm' plays the former definition.* registered as 'other'"):
+        assert simulate_regrets([declared]) == [10]
 
 
 @pytest.mark.parametrize(("kind", "name"), [("agent", "fixed_arm"), ("environment", "steady")])
