@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from itertools import product
 
+from ...errors import warn_at_caller
 from ...io.plugins.secret_digests import are_digests_equal
 from ...io.store.run_entries import DefinitionEntry
 from .records import Records
@@ -12,7 +13,10 @@ from .trials.records import TrialRecords
 
 
 def describe_mixed_code(log: Records | TrialRecords) -> list[str]:
-    """Return a line for each class whose recorded code differs between the runs of a log's cells."""
+    """Return a line for each class whose recorded code differs between the runs of a log's cells.
+
+    If the files are equal, only a warning is issued: the global that differs may hold no more than the seed.
+    """
     if len(log.folders) < 2:
         return []
     if isinstance(log, Records):
@@ -33,15 +37,22 @@ def describe_mixed_code(log: Records | TrialRecords) -> list[str]:
     for (_, name), entries in definitions.items():
         first, *others = entries
         for other in others:
-            pairs = product(entries[first], entries[other])  # a resumed run may list several equivalent states
+            pairs = list(product(entries[first], entries[other]))  # a resumed run may list several equivalent states
             verdicts = {_is_same_code(*pair, has_same_versions=versions[first] == versions[other]) for pair in pairs}
-            if True not in verdicts:
-                verb = "may have played" if None in verdicts else "have played"
-                lines.append(
-                    f"Warning: {first} and {other} {verb} different code of {name}. To compare one version, run the "
-                    "older study again into its folder."
+            if True in verdicts:
+                continue
+            if any(one["sources"] and one["sources"] == two["sources"] for one, two in pairs):
+                warn_at_caller(
+                    f"a global that {name} reads, such as the parsed options, differs between runs with the same "
+                    "source files. Check that the difference does not change the play, or pass the values as parameters"
                 )
-                break
+                continue
+            verb = "may have played" if None in verdicts else "have played"
+            lines.append(
+                f"Warning: {first} and {other} {verb} different code of {name}. To compare one version, run the "
+                "older study again into its folder."
+            )
+            break
     return lines
 
 

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pandas as pd
 import pytest
 
-from bandits import Experiment, agent, environment, load, register_agent, run, simulate
+from bandits import Experiment, agent, environment, load, load_plugin, register_agent, run, simulate
 from bandits.analysis.results import families
 from bandits.analysis.results.cells import by_environment, flatten_nested
 from bandits.analysis.results.tables import pivot_tables
@@ -224,9 +224,27 @@ def test_declared_name_of_an_inner_environment_is_an_axis(axis):
     assert [cell.key for cell in log.select(environments=["sigma=3"]).cells] == [log.cells[1].key]
 
 
-def test_only_the_edited_class_gets_a_warning(tmp_path):
+def test_runs_that_differ_in_a_global_get_a_warning_but_no_caption(tmp_path):
+    for seed in (0, 1):
+        register_agent("ours")(type("Ours", (Waiting,), {"OPTIONS": {"seed": seed}}))
+        store(tmp_path / str(seed), [COINS.with_parameters(means=[0.5, seed])], ["ours"])
+    log = load([tmp_path / "0", tmp_path / "1"])
+    for write in (lambda: log.table().to_latex(), log.__str__, lambda: log.plot("distribution").get_label()):
+        with pytest.warns(UserWarning, match="a global that ours reads, .* differs"):
+            assert not re.search("different code|a global that", write())
+
+
+def test_only_the_edited_class_gets_a_warning(tmp_path, plugin):
+    text = """
+from bandits import register_agent
+@register_agent("edited")
+class Edited:
+    def __init__(self, n_arms): pass
+    def select_arm(self): return {arm}
+    def update(self, arm, reward): pass
+"""
     for arm in (0, 1):
-        register_agent("edited")(type("Edited", (Waiting,), {"ARM": arm, "select_arm": lambda self: self.ARM}))
+        load_plugin(plugin(text.format(arm=arm) + "#" * arm, "edited.py"))
         store(tmp_path / str(arm), [COINS.with_parameters(means=[0.5, arm])], ["edited", agent(Waiting)])
     log = load([tmp_path / "0", tmp_path / "1"])
     for text in (log.table().to_markdown(), str(log.table()), str(log), log.plot("distribution").get_label()):
