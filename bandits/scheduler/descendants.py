@@ -6,10 +6,12 @@ group reaches exactly these processes.
 
 from __future__ import annotations
 
+import os
 import time
 from collections import defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
+from pathlib import Path
 
 import psutil
 
@@ -17,11 +19,11 @@ GRACE_S = 5.0  # enough for a launcher to end its ranks, and less than a job man
 _POLL_S = 0.02  # too short for a user to notice
 
 
-def map_descendants() -> defaultdict[int, set[psutil.Process]]:
-    """Return the descendants of this process and of each process below it, by id. One scan serves all workers."""
+def map_descendants(root: int | None = None) -> defaultdict[int, set[psutil.Process]]:
+    """Return the descendants of ``root`` (by default this process) and of each process below it, by id, in one scan."""
     descendants: defaultdict[int, set[psutil.Process]] = defaultdict(set)
     with suppress(psutil.Error, OSError):  # a sandbox may hide the table of processes
-        for process in reversed(psutil.Process().children(recursive=True)):  # children before their parents
+        for process in reversed(psutil.Process(root).children(recursive=True)):  # children before their parents
             with suppress(psutil.Error):
                 descendants[process.ppid()] |= {process, *descendants[process.pid]}
     return descendants
@@ -31,7 +33,14 @@ def end_processes(processes: Iterable[psutil.Process], grace_s: float) -> None:
     """Send SIGTERM to processes and their descendants, and SIGKILL to all that are left after ``grace_s`` seconds."""
     family = _add_descendants(processes)
     deadline = time.monotonic() + grace_s
+    pipes: list[int] = []
     try:
+        # A killed worker has closed the pipes that captured the output, so a script's last print would fail.
+        for path in (f"/proc/{process.pid}/fd/{stream}" for process in family for stream in (1, 2)):
+            with suppress(OSError):  # only Linux has these paths
+                if Path(path).is_fifo():
+                    pipes.append(os.open(path, os.O_RDONLY | os.O_NONBLOCK))
+
         for process in family:
             with suppress(psutil.Error):
                 process.terminate()
@@ -41,6 +50,8 @@ def end_processes(processes: Iterable[psutil.Process], grace_s: float) -> None:
         for process in _add_descendants(family):
             with suppress(psutil.Error):
                 process.kill()
+        for pipe in pipes:
+            os.close(pipe)
 
 
 def is_running(process: psutil.Process) -> bool:

@@ -7,31 +7,35 @@ import subprocess
 import sys
 import time
 from contextlib import suppress
+from unittest.mock import Mock
 
 import psutil
 import pytest
 
+from bandits import Experiment, agent, environment, run
+from bandits.scheduler import Settings
 from bandits.scheduler import worker as worker_module
 from bandits.scheduler.calls import Call
 from bandits.scheduler.descendants import is_running
 from bandits.scheduler.worker import Worker, WorkerEnded, wait_for_workers
+from bandits.simulation.declaring.definitions import has_external_code
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="Windows has no SIGTERM that a script can handle")
 
-# The launcher notes SIGTERM. Its rank has a session of its own, as under torchrun, and may ignore SIGTERM.
+# The launcher prints and notes SIGTERM. Its rank has a session of its own, as under torchrun, and may ignore SIGTERM.
 LAUNCHER = """
 import os, pathlib, signal, subprocess, sys
 folder = pathlib.Path(__file__).parent
 if "stubborn" in sys.argv:
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
 rank = subprocess.Popen(["sleep", "300"], start_new_session=True)
-signal.signal(signal.SIGTERM, lambda *_: sys.exit((folder / "terminated").touch()))
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(print("saving", flush=True) or (folder / "terminated").touch()))
 (folder / "draft").write_text(f"{os.getpid()} {rank.pid}")
 (folder / "draft").rename(folder / "pids")
 signal.pause()
 """
 STUDY = """
-import subprocess
+import subprocess, sys
 from bandits import Experiment, agent, environment, register_agent
 
 @register_agent("launching")
@@ -39,7 +43,10 @@ class Launching:
     def __init__(self, n_arms): pass
     def update(self, arm, reward): pass
     def act(self, t):
-        return subprocess.call({command!r}) if t == 500 else 0
+        if t == 500:
+            subprocess.Popen({command!r}, stdout=subprocess.PIPE if sys.platform == "linux" else None).wait()
+            open("went_on", "w").close()
+        return 0
 
 EXPERIMENT = Experiment(name="launch", environments=[environment("bernoulli", means=[0.9, 0.1])],
     agents=[agent("launching")], horizon=1000, replications=1)
@@ -134,8 +141,42 @@ def test_background_script_ends_only_after_a_time_out(worker, command, find_scri
     assert [is_running(script) for script in scripts] == [not times_out] * 2
 
 
-@pytest.mark.parametrize("name", ["SIGTERM", pytest.param("SIGKILL", marks=pytest.mark.slow)])
-def test_scripts_of_a_plain_class_end_with_the_driver(command, find_scripts, tmp_path, name):
+def test_script_with_captured_output_saves_after_a_time_out(worker, command, find_scripts, monkeypatch, tmp_path):
+    monkeypatch.setattr(worker_module, "_SCAN_S", 0.0)
+    output = subprocess.PIPE if sys.platform == "linux" else None
+    worker.send(
+        Call("start", exec, (f"import os, subprocess; os.script = subprocess.Popen({command}, stdout={output})", {}))
+    )
+    find_scripts()
+    worker.receive()
+
+    worker.send(Call("training", time.sleep, (300,), limit=0.05))
+    with pytest.raises(WorkerEnded, match="--task-timeout"):
+        worker.receive()
+
+    assert (tmp_path / "terminated").exists()
+
+
+def test_built_in_simulation_is_not_scanned(monkeypatch, tmp_path):
+    monkeypatch.setattr(worker_module, "_SCAN_S", 0.0)
+    monkeypatch.setattr(worker_module, "map_descendants", scan := Mock(wraps=worker_module.map_descendants))
+    arms = environment("bernoulli", means=[0.9, 0.1])
+    study = Experiment(name="s", environments=[arms], agents=["ucb1"], horizon=50, replications=2)
+
+    run(study, tmp_path, settings=Settings("pool", workers=1))
+
+    scan.assert_not_called()
+
+
+def test_oracles_and_gymnasium_are_external_code_at_any_depth():
+    with_oracle = agent("squarecb", oracle="Ridge()")
+    external = [with_oracle, agent("gossip", learner=with_oracle), environment("gymnasium")]
+    assert all(map(has_external_code, external))
+    assert not any(map(has_external_code, [agent("squarecb"), agent("gossip"), environment("collaborative")]))
+
+
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGKILL", pytest.param("SIGINT", marks=pytest.mark.slow)])
+def test_work_stops_before_its_scripts_end_with_the_driver(command, find_scripts, tmp_path, name):
     (tmp_path / "study.py").write_text(STUDY.format(command=command))
     arguments = ["run", "study.py", "--backend", "pool", "--workers", "1", "--out", "run"]
 
@@ -147,3 +188,4 @@ def test_scripts_of_a_plain_class_end_with_the_driver(command, find_scripts, tmp
 
     wait_until(lambda: not any(map(is_running, scripts)))
     assert (tmp_path / "terminated").exists()
+    assert not (tmp_path / "went_on").exists()

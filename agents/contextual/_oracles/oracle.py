@@ -251,6 +251,7 @@ class OraclePolicy(LinearPolicy):
     """
 
     later_parameters = ("oracle", "refit")
+    _external_code_parameters = ("oracle",)
     oracle: Oracle | None = None
 
     def __init__(

@@ -15,6 +15,7 @@ from ...io.plugins.sources import is_installed
 from ...registry import Entry, MethodKind, find, list_loaded_entries
 from ...scheduler.declaration import Declaration
 from ...scheduler.jobs import AnyCell, Job
+from .spec.entry import get_class_attribute
 from .specification import Spec
 from .typed_values import list_references
 
@@ -101,6 +102,14 @@ def find_definitions(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
                 if not is_installed(module):
                     definitions[CLASS, f"{reference.module}.{reference.label}"] = UserDefinition(code, module)
     return definitions
+
+
+def has_external_code(spec: Spec) -> bool:
+    """Return whether a parameter, at any depth, names code of another package, as its class declares."""
+    parameters = spec.parameters
+    if any(map(parameters.get, get_class_attribute(spec, "_external_code_parameters"))):
+        return True
+    return any(has_external_code(value) for value in parameters.values() if isinstance(value, Spec))
 
 
 def list_user_methods(spec: Spec) -> list[Entry]:
