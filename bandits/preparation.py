@@ -50,6 +50,7 @@ class Preparation:
         omits_zeros: Whether a column that the table lacks is 0 in every row, as in LIBSVM's files.
         separators: For each multi-label column, such as "comedy|drama", the mark between the labels of a cell.
         ones: The indicators that are 1 in every row, and so are left out of the features.
+        time_units: The NumPy type of each column whose times or durations became numbers: "M8[us]", "m8[s]" and so on.
     """
 
     sources: tuple[Source, ...]
@@ -66,6 +67,7 @@ class Preparation:
     omits_zeros: bool = False
     separators: dict[str, str] = field(default_factory=dict)
     ones: tuple[Source, ...] = ()
+    time_units: dict[str, str] = field(default_factory=dict)
 
     def __call__(self) -> Preparation:
         """Return this object, so that it can be passed as the function `Problem.preparation`."""

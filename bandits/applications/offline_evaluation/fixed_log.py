@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import numpy as np
@@ -44,6 +44,7 @@ class FixedLog:
         kept: Indices of the rows that remain, if strata drop some. ``about`` and ``feedback`` cover only these rows.
         index: The index of the user's pandas frame; None for any other log.
         is_shuffled: Whether the arms of each pool are in another order than in the file.
+        records: The original cells of each nested column of the user's data frame, unless a field has a role.
     """
 
     about: Mapping[str, Any]
@@ -57,6 +58,7 @@ class FixedLog:
     kept: IntArray | None = None
     index: Any = None
     is_shuffled: bool = False
+    records: Mapping[str, Any] = field(default_factory=dict)
 
     @property
     def arms(self) -> list[str]:
@@ -151,22 +153,22 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
             "than another: use a longer log"
         )
 
-    rows = table.frame[table.others(about["action"], about["reward"], about["propensity"])]
-    names = _list_context_columns(rows)
+    roles = [table.find(about[role]) for role in ("action", "reward", "propensity") if about[role]]
+    rows = table.frame[table.others(*roles)]
     frame = convert_to_pandas(data) if is_frame(data) else None
+    records = {}
     if frame is not None and len(frame) == len(rows):  # a rule may ask for the text "007"
+        nested = list_nested_columns(frame, whole=[role.partition(".")[0] for role in roles])
+        records = {name: frame[name].to_numpy(na_value=None) for name in nested}
         frame = flatten_columns(frame, list_nested_columns(frame))
         raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]
+        raw = raw.assign(**{name: records[name] for name in nested if name in raw})  # some cells are no records
     else:
         raw = rows.assign(**{name: table.as_written(name) for name in rows.columns if _holds_codes(table, name)})
 
-    contexts: FloatArray | SparseRows | None = table.matrix(names) if names else None
-    if events is not None:
-        contexts = events.rows
-    is_shuffled = events is not None and events.is_shuffled
-    return FixedLog(
-        about, feedback, rows, raw, contexts, numbered, table, index=get_index(data), is_shuffled=is_shuffled
-    )
+    contexts = table.matrix(names) if (names := _list_context_columns(rows)) else None
+    log = FixedLog(about, feedback, rows, raw, contexts, numbered, table, index=get_index(data), records=records)
+    return log if events is None else replace(log, contexts=events.rows, is_shuffled=events.is_shuffled)
 
 
 def _holds_codes(table: Table, name: str) -> bool:

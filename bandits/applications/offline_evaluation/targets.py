@@ -11,6 +11,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.alignment import align_rows, get_index
 from ...io.tables.frames import convert_to_pandas, is_frame
+from ...io.tables.nested import gather_records, list_fields
 from ...io.tables.sparse_columns import SparseColumn
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import SparseRows, is_scipy
@@ -104,33 +105,36 @@ def build_target(
 
 
 class _Row(dict[str, Any]):
-    """A row for a user's rule. Missing sparse columns are 0; other missing keys raise an error that lists the keys."""
+    """A row for a user's rule. Missing sparse columns are 0. Nested ``records`` can be looked up, but are no keys."""
 
-    def __init__(self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn]) -> None:
+    def __init__(self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn], records: dict[str, Any]) -> None:
         super().__init__(cells)
         self._sparse = sparse
+        self._records = records
+
+    def __contains__(self, name: Any) -> bool:
+        return super().__contains__(name) or self._records.get(name) is not None
 
     def get(self, name: str, default: Any = None, /) -> Any:
-        if name in self._sparse:
-            default = self._sparse[name].cell(0.0)
-        return super().get(name, default)
+        return self[name] if name in self or name in self._sparse else default
 
     def __missing__(self, name: str) -> Any:
         if name in self._sparse:
             return self._sparse[name].cell(0.0)
-        columns = "nothing"
-        if self:
-            columns = join_first_names([*map(repr, self)], "and")
+        if name in self._records:
+            return self._records[name]
+        columns = join_first_names([*map(repr, self)] or ["nothing"], "and")
         raise BadParameter(f"the rule reads {name!r}, but a row has only what was known before the choice: {columns}")
 
 
 def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
-    if len(log.raw.columns):
-        records = log.raw.to_dict("records")
-    else:
-        records = [{}] * len(log.rows)
-    rows = [_Row(record, sparse) for record in records]
+    has_words = log.table is not None and log.table.schema.omits_zeros  # a word such as "shop.com" is no field
+    names = {str(column).partition(".")[0] for column in log.raw if "." in str(column) and not has_words}
+    records = {name: gather_records(log.raw, name) for name in names - log.records.keys()} | dict(log.records)
+    rows = []
+    for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows)):
+        rows.append(_Row(cells, sparse, dict(list_fields({name: column[i] for name, column in records.items()}))))
     for name, column in sparse.items():
         for row, value in zip(column.rows.tolist(), column.values.tolist(), strict=True):
             rows[row][name] = column.cell(value)
@@ -213,10 +217,8 @@ def _query_policy(
     contexts, remarks = _align_with_log(contexts, log, "contexts")
     if contexts is None:
         contexts = _get_contexts(policy, log)
-    else:
-        n_contexts = _count_rows(contexts)
-        if n_contexts != n:
-            raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {n_contexts:,}")
+    elif (n_contexts := _count_rows(contexts)) != n:
+        raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {n_contexts:,}")
 
     masks = None
     if absent is not None:
@@ -266,8 +268,9 @@ def _get_contexts(policy: Policy, log: FixedLog) -> Any:
     if context is None or context.features is not None:
         return len(log.rows)
     if policy.problem.preparation is not None:
-        sources = policy.problem.preparation().sources
-        return log.with_features({source.column: "" if source.kind == "word" else 0.0 for source in sources})
+        table = policy.problem.preparation()
+        rows = log.with_features({source.column: "" if source.kind == "word" else 0.0 for source in table.sources})
+        return rows.assign(**log.raw.filter([*table.time_units]))  # the raw times have their offsets
     if isinstance(log.contexts, SparseRows) and context.sparse:
         return log.contexts
     if isinstance(log.contexts, np.ndarray) and log.contexts.shape[1] == context.n_features and not context.per_arm:

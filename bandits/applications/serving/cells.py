@@ -7,7 +7,7 @@ import re
 import unicodedata
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from datetime import datetime
+from datetime import date, datetime, timedelta
 from typing import Any
 
 import numpy as np
@@ -19,11 +19,13 @@ from ...io.tables.encoders import PROBES, Encode, describe_truncation, is_same_e
 from ...io.tables.hashing import Cell, hash_to_bucket
 from ...io.tables.label_sets import split_cell
 from ...io.tables.table import YES, as_text
+from ...io.tables.times import ISO_DATE
 from ...io.tables.tokens import tokenise_texts
 from ...problem import Preparation, Source
 from ...protocol import FloatArray
 
 Warn = Callable[[str, str], None]
+_EXPECTED_TIME = "a datetime, or a text like 2026-03-31 14:30"
 
 
 class Cells:
@@ -124,6 +126,7 @@ class Cells:
         if fill is None:
             return _convert_column(name, cells, None)[:, 0]
 
+        cells = [_convert_time(name, cell, self._table.time_units.get(name)) for cell in cells]
         missing = [_is_empty(cell) or (isinstance(cell, str) and is_missing(cell)) for cell in cells]
         filled = [fill if is_gap else cell for cell, is_gap in zip(cells, missing, strict=True)]
         numbers = _convert_column(name, filled, None)[:, 0]
@@ -248,6 +251,27 @@ def _convert_cell(name: str, cell: Any, length: int | None) -> list[float]:
     raise BadParameter(f"column '{name}' of the context must be {expected}, got {cell!r:.80}")
 
 
+def _convert_time(name: str, cell: Any, unit: str | None) -> Any:
+    """Convert a time or a duration to a number in the table's ``unit``, and NaT to None. Other cells stay unchanged."""
+    is_duration = isinstance(cell, timedelta | np.timedelta64)
+    is_time = isinstance(cell, date | np.datetime64) or (isinstance(cell, str) and ISO_DATE.fullmatch(cell.strip()))
+    if not (is_time or is_duration or (unit and isinstance(cell, str))):
+        return cell
+    if is_missing(cell):
+        return None
+
+    expected = "a finite number (if the policy's table has times there, declare the policy and train it again)"
+    if unit is not None:
+        import pandas as pd
+
+        expected = "a timedelta" if unit.startswith("m") else _EXPECTED_TIME
+        with suppress(ValueError):  # such as 2026-02-30
+            if is_duration if unit.startswith("m") else is_time:
+                time = pd.Timedelta(cell) if is_duration else pd.Timestamp(cell)
+                return float(time.as_unit(np.datetime_data(unit)[0]).asm8.view(np.int64))
+    raise BadParameter(f"column '{name}' of the context must be {expected}, got {cell!r:.80}")
+
+
 def _compute_angles(name: str, cell: object) -> dict[str, float]:
     """Return a time's hour, weekday and month as angles, for the cyclic features of `bandits.io.tables.times`."""
     try:
@@ -255,9 +279,7 @@ def _compute_angles(name: str, cell: object) -> dict[str, float]:
             raise ValueError(cell)
         time = datetime.fromisoformat(str(cell).strip())
     except ValueError:
-        raise BadParameter(
-            f"column '{name}' of the context must be a datetime, or a text like 2026-03-31 14:30, got {cell!r:.80}"
-        ) from None
+        raise BadParameter(f"column '{name}' of the context must be {_EXPECTED_TIME}, got {cell!r:.80}") from None
     turns = {"hour": (time.hour + time.minute / 60) / 24, "weekday": time.weekday() / 7, "month": (time.month - 1) / 12}
     return {part: 2 * math.pi * turn for part, turn in turns.items()}
 

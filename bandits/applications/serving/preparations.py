@@ -35,10 +35,7 @@ def describe_preparation(table: Preparation) -> dict[str, Any]:
 
     if table.encoder is not None:
         data |= {"encoder": table.encoder, "probe": list(table.probe)}
-    if table.hashed:
-        data["hashed"] = table.hashed
-    if table.separators:
-        data["separators"] = table.separators
+    data |= {name: getattr(table, name) for name in ("hashed", "separators", "time_units") if getattr(table, name)}
     if table.ones:
         data["ones"] = [list(source) for source in table.ones]
     if isinstance(table, PairPreparation):

@@ -55,7 +55,9 @@ def make_rescaler(
         warn(label, f"{label} has other features than the policy's table: they are taken by position")
         return np.asarray
 
+    ratios = np.array([_compute_unit_ratio(other_table, policy_table, source) for source in policy_table.sources])
     same_scale = np.array_equal([policy_table.mean, policy_table.sd], [other_table.mean, other_table.sd])
+    same_scale &= bool((ratios == 1).all())
     if same_scale and (policy_table.sources, policy_table.intercept) == (other_table.sources, other_table.intercept):
         return np.asarray
 
@@ -72,12 +74,20 @@ def make_rescaler(
 
     def rescale(x: FloatArray) -> FloatArray:
         raw = np.append(x[: len(positions)] * other_table.sd + other_table.mean, 0.0)
-        values = np.where(raw[missing_indicators] > 0.5, fills, raw[other_positions] + constant_values)
-        return standardise_features(policy_table, values)
+        values = raw[other_positions] + constant_values
+        values *= np.where(values < -0.999 * 2**63, 1.0, ratios)  # an empty time is -2**63 in every unit
+        return standardise_features(policy_table, np.where(raw[missing_indicators] > 0.5, fills, values))
 
     if other.context is not None and other.context.sparse:
         return partial(_rescale_entries, rescale, len(positions))
     return rescale
+
+
+def _compute_unit_ratio(table: Preparation, target: Preparation, source: Source) -> float:
+    """Return the factor from a table's unit of time to the target's unit; 1 unless both tables record a unit."""
+    units = [preparation.time_units.get(source.column) for preparation in (table, target)]
+    lengths = [np.ones((), unit.replace("M8", "m8")) for unit in units if unit]  # one unit, as a duration
+    return float(lengths[0] / lengths[1]) if len(lengths) == 2 and source.kind == "number" else 1.0
 
 
 def _find_split_mismatch(policy_table: Preparation, other_table: Preparation) -> str | None:

@@ -114,12 +114,17 @@ def make_table_features(
         separators = find_separators(table, [name for name in kinds if kinds[name] == "category"], encoding)
         cells: dict[str, Sequence[Cell]] = {name: read_words(table, name) for name in kinds if name not in separators}
         cells |= {name: read_label_sets(table, name, separator) for name, separator in separators.items()}
-        return make_hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise, separators)
+        features = make_hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise, separators)
+    else:
+        rows, preparation, note = prepare_contexts(table, names, encoding, intercept=intercept)
+        if form == "tokens":
+            rows, preparation = replace_with_tokens(table, rows, preparation)
+        features = Features(rows, describe_features(rows), preparation, note)
 
-    rows, preparation, note = prepare_contexts(table, names, encoding, intercept=intercept)
-    if form == "tokens":
-        rows, preparation = replace_with_tokens(table, rows, preparation)
-    return Features(rows, describe_features(rows), preparation, note)
+    assert features.preparation is not None  # the features come from columns
+    times = {name: column for name, column in table.frame.items() if column.dtype.kind in "mM"}
+    units = {name: f"{x.dtype.kind}8[{x.dt.unit}]" for name, x in times.items() if name in features.preparation.fills}
+    return features._replace(preparation=replace(features.preparation, time_units=units))
 
 
 def _read_raw_features(table: Table, name: str) -> Raw:
