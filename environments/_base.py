@@ -45,4 +45,5 @@ def add_log_digest(parameters: Mapping[str, Any], *, reads_features: bool = True
     """Add the digest of a log. Each record in the default column ``action`` is one arm, as in a named column."""
     features = parameters.get("features")
     uses_others = reads_features and not (isinstance(features, list | tuple) and not features)
-    return add_digest(parameters, uses_others=uses_others, whole=[parameters.get("action") or "action"])
+    action = parameters.get("action") or "action"
+    return add_digest(parameters, uses_others=uses_others, whole=[action], reads_hours=True)

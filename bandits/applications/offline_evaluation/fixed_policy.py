@@ -8,10 +8,12 @@ from typing import Any
 import numpy as np
 
 from ...analysis.statistics.intervals import check_level
+from ...doubts import record_doubts
 from ...errors import BadParameter
 from ...io.tables.hashing import HASHING
 from ...simulation.specs import Spec
 from ...text.wording import join_first_names
+from ...warning_hooks import skip_repeated_warnings
 from ..design.questions import Reading
 from ..serving.observed import check_whole
 from .estimators import estimate
@@ -21,6 +23,7 @@ from .reward_model import cross_fit_rewards
 from .targets import Target, build_target
 
 
+@skip_repeated_warnings()
 def evaluate_policy(
     policy: Any,
     log: Any,
@@ -96,11 +99,13 @@ def evaluate_policy(
         parameters["changing_pool"] = True
     if contexts is None and has_events_for(policy, parameters["data"]):
         parameters["encoder"] = HASHING
-    raw_log = read_log(parameters, numbered=isinstance(log, Spec))
-    # The goal "max" leaves the rewards unchanged.
-    adjusted_log = apply_design(raw_log, parameters, Reading(columns or {}, goal="max"))
+    with record_doubts() as warnings:
+        raw_log = read_log(parameters, numbered=isinstance(log, Spec))
+        # The goal "max" leaves the rewards unchanged.
+        adjusted_log = apply_design(raw_log, parameters, Reading(columns or {}, goal="max"))
 
     target = build_target(policy, raw_log, arms, contexts, draws, absent)
+    target.remarks += [f"Warning: {warning.removesuffix('.')}." for warning in warnings]
     result = _evaluate_target(target, adjusted_log, model, folds, level, seed)
 
     if adjusted_log.design is not None:
@@ -131,9 +136,7 @@ def _evaluate_target(target: Target, log: FixedLog, model: Any, folds: int, leve
     predicted = cross_fit_rewards(model, x, action, reward, unit, folds, seed)
     estimates = estimate(probabilities, action, reward, propensity, predicted, unit, level)
 
-    notes = []
-    if log.design:
-        notes = [f"{note[0].upper()}{note[1:]}." for note in log.design.rows.notes]
+    notes = [f"{note[0].upper()}{note[1:]}." for note in log.design.rows.notes] if log.design else []
     features_remark = f"Features of the reward model: {join_first_names(log.about['features'] or ['none'], 'and')}."
     caveats = list_caveats(estimates, log, never_shown)
     remarks = tuple(filter(None, [*caveats, *target.remarks, log.about["note"], *notes, features_remark]))

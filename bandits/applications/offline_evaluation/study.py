@@ -16,6 +16,7 @@ from ...numerics.streams import Streams
 from ...runs.in_process import play_here
 from ...simulation.experiment import Experiment
 from ...simulation.specs import Spec, agent, environment
+from ...warning_hooks import skip_repeated_warnings
 from ..design.design import Design
 from ..design.questions import Reading
 from .arms import compare_arms
@@ -59,6 +60,7 @@ def _choose_policies_for_amounts(sd: float, has_features: bool) -> tuple[Spec, .
     return (*linucb_agents, *CONTEXTUAL_AGENTS[2:4], *context_free)
 
 
+@skip_repeated_warnings()
 def clicks(
     data: Any,
     *,

@@ -13,11 +13,12 @@ import numpy as np
 
 from ...errors import BadParameter, warn_at_caller
 from ...protocol import FloatArray, IntArray
+from ...shell import shell_quote
 from .cells import is_missing, parse_numbers, quote_cell
 from .columns import MOST_CHOICES, clean_columns, is_lists, is_words
 from .size import check_size
 from .sparse_columns import SparseColumn
-from .times import list_time_readings, parse_iso_dates, parse_times
+from .times import SAMPLE_CELLS, list_time_readings, parse_iso_dates, parse_times
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -182,6 +183,15 @@ class Table:
             return self.labels[name]()
         return self.column(name)
 
+    def warn_of_json(self, name: str) -> None:
+        """Warn if most cells of a column are JSON objects, which are read as texts, and not as nested records."""
+        texts = [cell.replace(" ", "") for cell in self.column(name).dropna()[:SAMPLE_CELLS] if isinstance(cell, str)]
+        if 2 * sum(text.startswith("{") and '":' in text for text in texts) > len(texts) - texts.count("{}"):
+            warn_at_caller(
+                f"column {name!r} holds JSON objects as texts, which count as categories or as users' ids: to use "
+                f"their fields, pass a data frame in which the column is frame[{name!r}].dropna().map(json.loads)"
+            )
+
     def rows(self, wanted: Any) -> Table:
         """Return the table with only the rows where ``wanted`` is true."""
         wanted = np.asarray(wanted, dtype=bool)
@@ -216,10 +226,11 @@ class Table:
         location = f"{self.name}: column {quote_cell(name)}"
         if what == "features" and (dates := parse_iso_dates(column)) is not None:
             column = dates
-        if isinstance(column.dtype, np.dtypes.DateTime64DType) and column.hasnans:
+        if isinstance(column.dtype, np.dtype) and column.dtype.kind in "mM" and column.hasnans:
+            value, kind = ("a time so long ago", "dates") if column.dtype.kind == "M" else ("so negative", "durations")
             warn_at_caller(
-                f"{location} has empty cells, which count as a time so long ago that the other dates hardly differ: "
-                "fill in these dates, or leave the column out"
+                f"{location} has empty cells, which count as {value} that the other {kind} hardly differ: "
+                f"fill in these {kind}, or leave the column out"
             )
 
         if is_words(column):
@@ -277,9 +288,10 @@ class Table:
     def features(self, names: Sequence[str]) -> FloatArray:
         """Return several columns as `vectors`, side by side and standardised."""
         if not names:
-            raise BadParameter(
-                f"{self.name} has no column of numbers to use as features: add one, such as an embedding"
-            )
+            remedy = "add one, such as an embedding"
+            if dates := [name for name in self.frame if parse_iso_dates(self.frame[name]) is not None][:1]:
+                remedy = f"to use dates, add --features {shell_quote(dates[0])} (in Python features={dates})"
+            raise BadParameter(f"{self.name} has no column of numbers to use as features: {remedy}")
         vectors = [self.vectors(name) for name in self.find_features(names)]
         return standardise_columns(np.concatenate(vectors, axis=1), self.name)
 

@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 
 import numpy as np
 
+from bandits.errors import warn_at_caller
 from bandits.io.tables.columns import is_lists, is_number
 from bandits.io.tables.files import asks_for_all, is_file, read_sparse_table
 from bandits.io.tables.identifiers import find_numeric_ids
-from bandits.io.tables.table import Table
+from bandits.io.tables.table import Table, match_key
 from bandits.io.tables.times import UnreadableTimes, make_cyclic_features, parse_times
 from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
@@ -53,6 +54,7 @@ def select_features(
     names = other_columns if requested is None or takes_all else log.find_features(requested)
     for name in names:
         column = log.column(name)
+        log.warn_of_json(name)
         reason = explain_exclusion(log, name, reward, takes_all=takes_all) if requested is None or takes_all else None
         if reason is not None:
             left_out[name] = reason
@@ -69,6 +71,18 @@ def select_features(
             else:
                 columns[feature] = parts
     return columns, left_out
+
+
+def warn_of_outcomes(log: Table, used: Iterable[str], reward: str, requested: Iterable[str] | None) -> None:
+    """Warn of each feature in the reward's record that is named like an outcome, unless the user has listed it."""
+    record = log.find(reward).rpartition(".")[0]
+    for name in used:
+        is_outcome = name.startswith(f"{record}.") and to_snake_case(name.rpartition(".")[2]) in OUTCOME | PROPENSITY
+        if is_outcome and match_key(name) not in map(match_key, requested or ()):
+            warn_at_caller(
+                f"column '{name}' is a feature, but seems to be known only after the choice, like the reward "
+                f"'{reward}': list only the columns that were known before the choice in features"
+            )
 
 
 def describe_left_out(left_out: Sequence[str], over_limit: Sequence[str]) -> tuple[str | None, list[str]]:

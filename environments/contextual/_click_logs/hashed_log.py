@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import NamedTuple
 
-from bandits.io.tables.files import asks_for_all, is_file, read_table
+from bandits.io.tables.files import asks_for_all, cache_reader, is_file, read_table
 from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.sparse_files import read_events
 from bandits.protocol import IntArray
@@ -14,7 +13,7 @@ from bandits.text.wording import join_first_names
 from .._tables.features import Encoding, read_words
 from .._tables.forms import Features, choose_hashed_columns, make_hashed_features, make_sparse_features
 from .clicks import ClickLog, build_click_log, find_roles
-from .features import MAX_WORDS, encode_column, explain_exclusion
+from .features import MAX_WORDS, encode_column, explain_exclusion, warn_of_outcomes
 
 
 class HashedLog(NamedTuple):
@@ -31,7 +30,7 @@ class HashedLog(NamedTuple):
     position: IntArray | None = None
 
 
-@lru_cache(maxsize=4)
+@cache_reader
 def read_hashed_log(
     data: str,
     action: str,
@@ -58,6 +57,7 @@ def read_hashed_log(
     table = read_table(data, digest, decimal)
     roles = find_roles(table, action, reward, propensity)
     left_out = {}
+    requested = features
     takes_all = asks_for_all(table, features)
     if features is None or takes_all:
         rewards = table.numbers(roles[1], "rewards")
@@ -72,6 +72,7 @@ def read_hashed_log(
         features = tuple(table.find_features(features))
         model_features = features
 
+    warn_of_outcomes(table, features, roles[1], requested)
     without_times = [name for name in features if table.times(name) is None]
     kinds = choose_hashed_columns(table, without_times, Encoding(encoder=HASHING))
     numbers = [encode_column(table, name, table.column(name)) for name in features if name not in kinds]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from functools import lru_cache
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
@@ -12,7 +11,7 @@ from typing import Any
 import numpy as np
 
 from bandits.io.tables.file_formats.libsvm import LABEL
-from bandits.io.tables.files import is_file, read_sparse_table, resolve_data_path
+from bandits.io.tables.files import cache_reader, is_file, read_sparse_table, resolve_data_path
 from bandits.io.tables.label_sets import split_labels
 from bandits.io.tables.sparse_files import SparseFile, read_labelled
 from bandits.io.tables.table import Table, as_text
@@ -90,7 +89,7 @@ def _align_rewards(matrix: Any) -> Aligned:
     return Aligned(values, record)
 
 
-@lru_cache(maxsize=6)
+@cache_reader
 def load_labelled_data(
     data: str,
     label: str | None,

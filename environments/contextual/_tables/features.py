@@ -24,7 +24,7 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits.errors import BadParameter
+from bandits.errors import BadParameter, warn_at_caller
 from bandits.io.tables.cells import is_missing, parse_numbers
 from bandits.io.tables.columns import MOST_CHOICES, is_lists, is_words
 from bandits.io.tables.encoders import PROBES, load
@@ -200,6 +200,8 @@ def find_categorical_columns(
         categorical = [
             name for name in names if name in categorical or (name not in texts and _merges_words(table, name))
         ]
+    for name in [name for name in categorical if name not in category_columns]:
+        table.warn_of_json(name)
     return categorical
 
 
@@ -300,6 +302,8 @@ def _read_quantities(table: Table, name: str) -> FloatArray:
 def read_words(table: Table, name: str) -> list[str]:
     """Return the cells of a column as they were written, such as 007, with "" for an empty cell."""
     column = table.as_written(name)
+    if column.dtype.kind == "f" and column.hasnans and column.abs().max() > 2**53:
+        warn_at_caller(f"column '{name}' has gaps, so its codes above 2**53 are rounded and merge: store them as texts")
     return ["" if empty else as_text(cell) for cell, empty in zip(column.tolist(), column.isna(), strict=True)]
 
 

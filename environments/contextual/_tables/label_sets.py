@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from bandits.io.tables.file_formats.libsvm import LABEL
-from bandits.io.tables.files import read_sparse_table
+from bandits.io.tables.files import cache_reader, read_sparse_table
 from bandits.io.tables.label_sets import read_labels
 from bandits.io.tables.sparse_files import read_labelled
 from bandits.io.tables.table import sort_numerically
@@ -28,7 +28,7 @@ _INDICATOR = re.compile(r"(?P<one>\+?1(?:\.0*)?|true)|(?:0|-1)(?:\.0*)?|false", 
 _FRACTION = re.compile(r"-?\d*\.\d*[1-9]\d*")
 
 
-@lru_cache(maxsize=4)
+@cache_reader
 def read_label_table(
     data: str,
     labels: tuple[str, ...],

@@ -1,0 +1,168 @@
+"""Warnings of columns that are misread: each comes once, stays with a run, and ends with its remedy."""
+
+from __future__ import annotations
+
+import json
+from datetime import datetime, timedelta, timezone
+from zoneinfo import ZoneInfo
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Streams, abtest, agent, clicks, environment, evaluate_policy, predict, simulate
+from bandits.environments.contextual._click_logs.clicks import read_click_log
+from bandits.environments.contextual._click_logs.hashed_log import read_hashed_log
+from bandits.environments.contextual._tables.data import load_labelled_data
+from bandits.errors import BadParameter
+
+N = 240
+RNG = np.random.default_rng(0)
+AGES = RNG.integers(20, 24, N)
+BOUGHT = RNG.integers(0, 2, N)
+LOG = pd.DataFrame({"age": AGES, "action": RNG.choice(["a", "b"], N), "propensity": 0.5, "reward": BOUGHT})
+TABLE = pd.DataFrame({"age": AGES, "plan": ["a", "b"] * (N // 2)})
+
+OUTCOMES = [{"sold": int(sold), "clicked": int(sold or i % 3 == 0)} for i, sold in enumerate(BOUGHT)]
+NESTED_LOG = LOG.drop(columns="reward").assign(outcome=OUTCOMES)
+OBJECTS = [json.dumps({"level": i % 3}) for i in range(N)]
+SPANS = pd.Series(pd.to_timedelta(range(N), unit="D")).shift(1)
+CODES = [1_500_000_000_000_000_001 + i % 4 if i % 5 else None for i in range(N)]
+TIMES = [datetime(2025, 5, 1 + i % 9, 8 + i % 4, tzinfo=timezone(timedelta(hours=i % 3))) for i in range(N)]
+
+
+@pytest.fixture(autouse=True)
+def _forget_tables():
+    for read in (read_click_log, read_hashed_log, load_labelled_data):
+        read.cache_clear()
+
+
+def declare_table(categories=(), features=(), **columns):
+    data = TABLE.assign(**columns)
+    return environment("classification", data=data, label="plan", categories=categories, features=features)
+
+
+def declare_log(features=None, **columns):
+    return environment("logged", data=LOG.assign(**columns), features=features)
+
+
+def declare_outcomes(data=NESTED_LOG, **options):
+    return environment("logged", data=data, reward="outcome.sold", **options)
+
+
+def as_records(codes):
+    return [{} if code is None else {"campaign": code} for code in codes]
+
+
+def list_sources(spec):
+    return spec.build(Streams(size=2)).problem.preparation().sources
+
+
+MISREAD = {
+    "'outcome.clicked' is a feature": declare_outcomes,
+    "'context' holds JSON objects": lambda: declare_table(context=OBJECTS),
+    "'payload' holds JSON objects": lambda: declare_log(payload=[f'{{"id" : {i}}}' for i in range(N)]),
+    "'tenure' has empty cells": lambda: declare_table(tenure=SPANS),
+    "'time' mixes UTC offsets": lambda: declare_log(time=TIMES),
+    "'visit.time' mixes UTC offsets": lambda: declare_log(["visit"], visit=[{"time": time} for time in TIMES]),
+    "'source.campaign' has gaps": lambda: declare_table(["source.campaign"], source=as_records(CODES)),
+}
+READ_RIGHTLY = {
+    "listed outcome": lambda: declare_outcomes(features=["Outcome.Clicked"]),
+    "outcome left out": lambda: declare_outcomes(features=["age"]),
+    "outcome of another record": lambda: declare_outcomes(
+        LOG.assign(outcome=[{"sold": sold} for sold in BOUGHT], last_visit=OUTCOMES[::-1])
+    ),
+    "JSON as categories": lambda: declare_table(["context"], context=OBJECTS),
+    "unused JSON": lambda: declare_log(["age"], context=OBJECTS),
+    "sets in braces": lambda: declare_table(tags=["{}", "{a}", '{"a b"}'] * (N // 3)),
+    "filled durations": lambda: declare_table(tenure=SPANS.fillna(SPANS.mean())),
+    "unused durations": lambda: declare_table(features=["age"], tenure=SPANS),
+    "unused offsets": lambda: declare_log(["age"], time=TIMES),
+    "times as one number": lambda: declare_table(time=TIMES),
+    "summer time": lambda: declare_log(
+        time=pd.Series([datetime(2025, 1 + i % 12, 1, tzinfo=ZoneInfo("Europe/Paris")) for i in range(N)], dtype=object)
+    ),
+    "long codes without gaps": lambda: declare_table(["code"], code=[code or 7 for code in CODES]),
+    "short codes with gaps": lambda: declare_table(["code"], code=[code and code % 1000 for code in CODES]),
+}
+
+
+@pytest.mark.parametrize("text", MISREAD)
+def test_warning_comes_once_and_stays_with_every_run(text):
+    with pytest.warns(UserWarning, match=text) as caught:
+        spec = MISREAD[text]()
+        logs = [simulate(spec, "linucb_disjoint", horizon=5, replications=2) for _ in range(2)]
+
+    assert len(caught) == 1
+    assert all(text in " ".join(str(log).split()) for log in logs)
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("case", READ_RIGHTLY)
+def test_column_that_is_unused_or_read_rightly_gives_no_warning(case):
+    assert list_sources(READ_RIGHTLY[case]())
+
+
+@pytest.mark.parametrize("features", [None, "all", ["outcome"]])
+@pytest.mark.parametrize("encoder", [None, "hashing"])
+def test_nested_outcome_gives_a_warning_unless_the_field_is_listed(encoder, features):
+    with pytest.warns(UserWarning, match="'outcome.clicked' is a feature") as caught:
+        list_sources(declare_outcomes(encoder=encoder, features=features))
+
+    assert len(caught) == 1
+
+
+@pytest.mark.parametrize("analyse", [abtest, lambda log: evaluate_policy("a", log, features=[])])
+def test_json_as_the_unit_of_a_design_gives_a_warning(analyse):
+    log = LOG.drop(columns="age").assign(context=[json.dumps({"id": i // 8}) for i in range(N)])
+    log["action"] = ["ab"[i // 8 % 2] for i in range(N)]
+
+    with pytest.warns(UserWarning, match="'context' holds JSON objects") as caught:
+        analyse(log.rename(columns={"action": "variant", "reward": "converted"}))
+
+    assert len(caught) == 1
+
+
+def test_evaluation_warns_once_and_keeps_the_warning_in_every_result():
+    with pytest.warns(UserWarning, match="'outcome.clicked' is a feature") as caught:
+        results = [evaluate_policy(arm, NESTED_LOG, reward="outcome.sold") for arm in "ab"]
+
+    assert len(caught) == 1
+    assert all(f"Warning: {caught[0].message}." in result.remarks for result in results)
+
+
+def test_replay_and_simulator_of_a_log_share_one_warning():
+    with pytest.warns(UserWarning, match="'outcome.clicked' is a feature") as caught:
+        clicks(pd.concat([NESTED_LOG] * 5), reward="outcome.sold", agents=[agent("ucb1")], replications=2)
+
+    assert len(caught) == 1
+
+
+def test_parsed_json_gives_its_fields():
+    records = pd.Series([None, *OBJECTS[1:]]).dropna().map(json.loads)
+
+    assert {source.column for source in list_sources(declare_table(context=records))} == {"age", "context.level"}
+
+
+def test_times_as_texts_keep_the_local_hour():
+    problem = declare_log(["time"], time=[*map(str, TIMES)]).build(Streams(size=2)).problem
+
+    assert problem.preparation().mean[0] == pytest.approx(np.sin(2 * np.pi * np.arange(8, 12) / 24).mean())
+
+
+def test_long_codes_as_texts_stay_distinct():
+    spec = declare_table(["source.campaign"], ["source"], source=as_records(code and str(code) for code in CODES))
+
+    assert {source.key for source in list_sources(spec)} == {str(code or "") for code in CODES}
+
+
+def test_predict_names_the_argument_that_uses_dates(tmp_path):
+    table = pd.DataFrame({"day": pd.date_range("2025-01-01", periods=60), "level": np.arange(60.0) ** 2})
+    table.to_csv(tmp_path / "levels.csv", index=False)
+
+    with pytest.raises(BadParameter, match=r"--features day \(in Python features=\['day'\]\)"):
+        predict(tmp_path / "levels.csv", label="level")
+
+    result = predict(tmp_path / "levels.csv", label="level", features=["day"], degree=2)
+    np.testing.assert_allclose(result.predicted, table["level"], atol=1e-6)
