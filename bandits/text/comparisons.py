@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-from .numbers import format_with_interval, p_value, percent, round_up, whole
+from .numbers import CHANCE_CAP, format_chance, format_with_interval, p_value, percent, round_up, whole
 
 
 def pair_line(pair: Mapping[str, Any]) -> str:
@@ -128,7 +128,7 @@ def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> 
     return f"{about} and {other} are not separated: difference {_format_gain(mean, low, high)} {metric}"
 
 
-def describe_winners(chances: Mapping[str, Mapping[str, float]], column: str, surely: float = 0.9) -> str:
+def describe_winners(chances: Mapping[str, Mapping[str, float]], column: str, surely: float = CHANCE_CAP) -> str:
     """Name the winners of a run and how sure that is, in one sentence; empty if no agents can be compared.
 
     Args:
@@ -144,8 +144,9 @@ def describe_winners(chances: Mapping[str, Mapping[str, float]], column: str, su
         (first, chance), (second, second_chance), *_ = ranked[0]
         if win_counts:
             return f"{first} won: its mean {column} is the best with a probability of {percent(chance)}."
-        leading = f"{first} is the best with a probability of {percent(chance)}, {second} with {percent(second_chance)}"
-        return f"No agent won clearly: {leading}."
+        leading = f"{first} is the best with a probability of {format_chance(chance)}"
+        reason = f" {first} is not separated from all other agents." if chance == CHANCE_CAP else ""
+        return f"No agent won clearly: {leading}, {second} with {percent(second_chance)}.{reason}"
     if not ranked:
         return ""
 

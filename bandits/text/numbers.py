@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
+CHANCE_CAP = 0.9  # a higher chance of the best mean is reserved for an agent that is separated from all others
 CROSSED_NOTE = (
     "Pairs share item, noise and network. The t test counts items and networks as samples, not replications. With "
     "three networks or fewer, corrected p-values can be several times too small."
@@ -100,6 +101,11 @@ def percent(share: float) -> str:
     if share < 0.001:
         return "< 0.1 %"
     return "> 99.9 %" if share > 0.999 else f"{100 * share:.1f} %"
+
+
+def format_chance(chance: float) -> str:
+    """Format an agent's probability of having the best mean. A value at the cap is only a lower bound."""
+    return f"at least {100 * chance:g} %" if chance == CHANCE_CAP else percent(chance)
 
 
 def rate_text(rate: float) -> str:

@@ -43,7 +43,7 @@ TABLE_NOTE = (
     "lower bound is asymptotic: at finite T, regret can be lower. “Slope relative to bound” is how fast regret grows "
     "from round T/10 to T, per unit of ln t, divided by the growth of the bound. “Probably best” is the probability "
     "that this agent has the best mean, references such as oracles aside. The probability is above 90 % only where "
-    "the agent is separated from all others."
+    "the agent is separated from all others; “at least 90 %” marks a leader that is not separated."
 )
 _QUANTITIES = {"samples": "number of samples", "wrong": "error rate"}
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ...text.html import Html, html, join_html
-from ...text.numbers import interval, number, percent
+from ...text.numbers import format_chance, interval, number
 from ..results.tables import format_communication, format_share_of_uniform, format_worst_learner, name_ratio_column
 from ..statistics.comparison import Comparison, cost_sign
 
@@ -54,7 +54,7 @@ def result_table(rows: pd.DataFrame, column: str = "regret", sign: float | None 
     if rows["slope_ratio"].notna().any():
         columns["slope relative to bound"] = [number(round(row.slope_ratio, 6) + 0.0, 3) for row in rows.itertuples()]
     if rows["chance_best_mean"].notna().any():
-        columns["probably best"] = [percent(row.chance_best_mean) for row in rows.itertuples()]
+        columns["probably best"] = [format_chance(row.chance_best_mean) for row in rows.itertuples()]
     communication = format_communication(rows, column)
     columns |= communication
     if not communication or rows["replications"].nunique() > 1:

@@ -20,6 +20,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.slopes import log_slopes
+from ...text.numbers import CHANCE_CAP
 
 __all__ = [
     "Interval",
@@ -257,8 +258,8 @@ def chance_of_least_mean(
 def cap_by_p_values(chances: FloatArray, p: FloatArray, *, is_exact: bool = True) -> FloatArray:
     """Cap the leading agent's probability of having the best mean, to agree with the tests: (A,).
 
-    If the leader's largest p-value against another agent is above 5 %, the cap is 90 %. The excess probability goes to
-    that other agent.
+    If the leader's largest p-value against another agent is above 5 %, the cap is 90 %. No other agent gets the excess,
+    so the probabilities may add up to less than 1.
 
     Args:
         chances: The result of `chance_of_least_mean`.
@@ -269,14 +270,10 @@ def cap_by_p_values(chances: FloatArray, p: FloatArray, *, is_exact: bool = True
     leader = int(chances.argmax())
     others = np.where(np.arange(len(p)) == leader, -1.0, p)
     runner_up = int(others.argmax())
-    cap = 1.0 - min(others[runner_up], 1.0) / 2 if is_exact and len(p) == 2 else 1.0
-    if not others[runner_up] <= 0.05:  # more than 90 % is reserved for an agent that is separated from all others
-        cap = min(cap, 0.9)
-
-    excess = chances[leader] - cap
-    transfer = np.zeros(len(p))
-    transfer[[leader, runner_up]] = -excess, excess
-    return chances + transfer if excess > 0 else chances
+    one_sided_p = min(others[runner_up], 1.0) / 2
+    if is_exact and len(p) == 2 and chances[runner_up] < one_sided_p:
+        chances = np.where(np.arange(2) == leader, 1.0 - one_sided_p, one_sided_p)
+    return chances if others[runner_up] <= 0.05 else np.minimum(chances, CHANCE_CAP)
 
 
 def pareto_mask(points: FloatArray) -> BoolArray:

@@ -91,7 +91,8 @@ def test_tables_show_the_reward_where_regret_is_unknown(replayed):
     (line,) = log.compare()["line"]
     assert "reward at T = 400" in line
     assert "20 replays of one log" in line
-    assert log.best()["chance_best_mean"].sum() == pytest.approx(1)
+    assert not log.compare()["separated"].item()
+    assert sorted(log.best()["chance_best_mean"]) == pytest.approx([log.compare()["p"].item() / 2, 0.9], abs=0.01)
     with pytest.warns(UserWarning, match="direction of log_share"):
         assert log.pareto("log_share")["reward"].notna().all()
 

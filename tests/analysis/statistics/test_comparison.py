@@ -364,9 +364,14 @@ def test_probability_of_best_is_capped_by_p_values():
     chances = np.array([0.01, 0.98, 0.01])
 
     assert cap_by_p_values(chances, np.array([1e-4, 0.0, 0.03])) == pytest.approx(chances)
-    assert cap_by_p_values(chances, np.array([1e-4, 0.0, 0.06])) == pytest.approx([0.01, 0.9, 0.09])
-    assert cap_by_p_values(chances, np.array([0.5, 0.0, 0.06])) == pytest.approx([0.09, 0.9, 0.01])
+    assert cap_by_p_values(chances, np.array([1e-4, 0.0, 0.06])) == pytest.approx([0.01, 0.9, 0.01])
+    assert cap_by_p_values(chances, np.array([0.5, 0.0, 0.06])) == pytest.approx([0.01, 0.9, 0.01])
     assert cap_by_p_values(np.ones(1), np.zeros(1)) == 1
+
+
+@pytest.mark.parametrize(("p", "expected"), [(0.04, [0.02, 0.98]), (0.08, [0.04, 0.9]), (0.3, [0.15, 0.85])])
+def test_rival_of_one_leader_has_the_one_sided_p_value(p, expected):
+    assert cap_by_p_values(np.array([0.01, 0.99]), np.array([p, 0.0])) == pytest.approx(expected)
 
 
 def test_small_sample_keeps_its_own_tails():
