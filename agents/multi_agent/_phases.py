@@ -28,7 +28,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from ._population import ActiveArms, communicate_when_due, require_field
-from ._sticky import Sticky, build_active_sets, compute_sticky_sizes, miss_probability
+from ._sticky import Sticky, build_active_sets, compute_sticky_sizes, describe_miss_risk
 
 NEVER = 2**40  # later than the last round of any horizon
 
@@ -94,11 +94,7 @@ class Phased(ActiveArms, ABC):
         self.sticky_share = None
         if sticky == "random":
             self.sticky_share = np.full(sizes.size, self.n_sticky / problem.n_arms)
-            p_miss = miss_probability(design, problem.n_arms, self.n_sticky)
-            self.remarks.append(
-                f"random sticky sets of {self.n_sticky} arms: some bandit's best arm is in none of its learners' sets, "
-                f"with probability at most {p_miss:.6g}"
-            )
+            self.remarks += describe_miss_risk(design, problem.n_arms, self.n_sticky, gamma)
 
         self._phase = 1
         self._phase_end = phase_end(1, beta)

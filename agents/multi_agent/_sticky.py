@@ -53,9 +53,11 @@ def assign_sticky_sets(design: Design, streams: Streams, n_arms: int, sticky: St
     return sets
 
 
-def miss_probability(design: Design, n_arms: int, size: IntArray | int) -> float:
-    """Bound the probability that random sets of ``size`` miss some bandit's best arm, by a union bound."""
-    return float(((1.0 - size / n_arms) ** design.group_size / design.group_size).sum())
+def describe_miss_risk(design: Design, n_arms: int, size: IntArray | int, gamma: float) -> list[str]:
+    """Return a warning if random sets of ``size`` are too small for ``gamma``. Sets of the default size never are."""
+    p_miss = float(((1.0 - size / n_arms) ** design.group_size / design.group_size).sum())  # the union bound
+    risk = f"random sticky sets miss some bandit's best arm with a probability of up to {min(p_miss, 1.0):.3g}"
+    return [f"{risk}, which exceeds gamma={gamma:g}: raise sticky_size, or leave it out"] if p_miss > gamma else []
 
 
 def build_active_sets(

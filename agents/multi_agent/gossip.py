@@ -42,7 +42,7 @@ from bandits.simulation.specs import Spec
 
 from ._phases import NEVER
 from ._population import communicate_when_due, require_field
-from ._sticky import Sticky, assign_sticky_sets, compute_sticky_sizes, miss_probability
+from ._sticky import Sticky, assign_sticky_sets, compute_sticky_sizes, describe_miss_risk
 
 __all__ = ["GossipWrapper"]
 
@@ -111,12 +111,7 @@ class GossipWrapper:
         self.remarks: list[str] = []
         if sticky == "random":
             self.sticky_share = sizes / n_arms
-            sizes_text = " or ".join(map(str, np.unique(sizes)))
-            p_miss = miss_probability(design, n_arms, sizes)
-            self.remarks.append(
-                f"random sticky sets of {sizes_text} arms miss some bandit's best arm with probability "
-                f"at most {p_miss:.6g}"
-            )
+            self.remarks += describe_miss_risk(design, n_arms, sizes, gamma)
 
     def _choose_sticky_sizes(
         self, design: Design, n_arms: int, sticky: Sticky, size: int | None, gamma: float

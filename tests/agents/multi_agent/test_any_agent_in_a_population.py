@@ -144,7 +144,6 @@ def test_gossip_sticky_sets_are_consecutive_blocks(sticky, blocks):
 
 def test_gossip_random_sticky_sets_are_independent_with_sizes_from_gamma():
     sizes = np.array([4, 5, 4, 5, 4])  # ceil(8 / N_m * log(2 / 0.6)), for teams of 3 and 2
-    miss_probability = (1 - 4 / 8) ** 3 + (1 - 5 / 8) ** 2
 
     player, is_sticky = build_gossip(1000, sticky="random", gamma=0.6)
 
@@ -152,7 +151,17 @@ def test_gossip_random_sticky_sets_are_independent_with_sizes_from_gamma():
     assert (is_sticky[:, 0] & is_sticky[:, 1]).mean(axis=1) == pytest.approx(4 / 8 * 5 / 8, abs=0.05)
     assert (player.holds(np.arange(5)) == is_sticky[range(5), range(5)]).all()
     assert player.sticky_share == pytest.approx(sizes / 8)
-    assert player.remarks[0].endswith(f"at most {miss_probability}")
+    assert player.remarks == []
+
+
+def test_gossip_warns_of_random_sticky_sets_only_if_their_risk_exceeds_gamma():
+    miss_probability = (1 - 4 / 8) ** 3 + (1 - 4 / 8) ** 2  # for teams of 3 and 2
+
+    (remark,) = build_gossip(SIZE, sticky="random", sticky_size=4, gamma=0.37)[0].remarks
+
+    assert f"up to {miss_probability}, which exceeds gamma=0.37" in remark
+    assert build_gossip(SIZE, sticky="random", sticky_size=4, gamma=0.38)[0].remarks == []
+    assert build_gossip(SIZE, sticky="random")[0].remarks == []
 
 
 def test_thompson_sampling_on_growing_arms_draws_from_the_right_posteriors():
@@ -181,7 +190,7 @@ def test_gossip_lies_between_independent_and_centralised_learners():
 @pytest.mark.parametrize("rewards", ["bernoulli", "gaussian"])
 def test_isolated_ucb_plays_as_independent_copies_of_ucb_alpha(rewards):
     """Two implementations that share no loop. The scale is the range of rewards, or twice their standard deviation."""
-    team = TEAM.with_parameters(rewards=rewards, sd=0.5 if rewards == "gaussian" else 1.0)
+    team = TEAM.with_parameters(rewards=rewards, sd=0.5) if rewards == "gaussian" else TEAM
 
     isolated, _, _ = play_team(agent("isolated_ucb"), team)
     copies, _, _ = play_team(agent("ucb_alpha", alpha=4, scale=1), team)

@@ -348,7 +348,7 @@ def test_component_with_random_sticky_sets_may_miss_the_best_arm_in_5_percent(st
 
     lines = list_remarks(two_pairs, "gosine_context_unaware", sticky="random", sticky_size=sticky_size)
 
-    assert ("learners 0, 1, 2, 3 (no path of gossip)" in lines[-1]) == is_warned
+    assert ("learners 0, 1, 2, 3 (no path of gossip)" in "".join(lines)) == is_warned
 
 
 def test_missing_gossip_path_gives_a_warning():
@@ -390,7 +390,7 @@ def test_too_few_messages_give_a_warning(fault, message):
 def test_random_sticky_sets_need_paths_too(name):
     for network, warned in (("ring", True), ("complete", False)):
         env, player = build(environment("collaborative", network=network), agent(name, sticky="random"))
-        assert ("linear regret" in env.remarks(player)[-1]) == warned
+        assert ["linear regret" in line for line in env.remarks(player)] == [True] * warned
 
 
 def test_sticky_size_is_per_bandit_or_gives_a_warning():
