@@ -21,6 +21,9 @@ SMALL = Change(scale=0.01)
 OFFSET = Change(arms=True, shift=10.0)
 MANY = np.linspace(0.1, 0.9, 2000)
 STEADY = environment("arms", family="clipped_gaussian", means=[0.7, 0.75, 0.6], sd=0.03)
+PROBE = partial(
+    environment, "bernoulli_side_observations", means=[0.2, 0.4, 0.6, 0.8], graph="revealing", self_loops=False
+)
 
 
 class OddNoise(made.Treatments):
@@ -61,6 +64,9 @@ BREACHES = {
     rules.FREE_PLAYS: list_named(Change(), "costs"),
     rules.NO_COLLISIONS: list_named(Change(), "collisions"),
     rules.EQUAL_PLAYS: list_named(Change(), "federated ring"),
+    rules.UNDIRECTED_GRAPH: [PROBE],
+    rules.STRONG_OBSERVABILITY: [PROBE],
+    rules.COMPLETE_GRAPH: [PROBE],
     rules.UNIT_MEANS: list_named(OFFSET, "path"),
     rules.NO_OFFSET: list_treatments(OFFSET),
     rules.ONE_PAYING_ARM: [partial(environment, "linear", n_arms=4, n_features=3, shared=True, link="logistic")],

@@ -184,6 +184,10 @@ TABLE = (
     Row(rules.EQUAL_ACTIVITY, "centralised"),
     Row(rules.EQUAL_MEANS, "broadcast_thompson broadcast_ucb"),
     Row(rules.OWN_OBJECTIVE, ALL_LEARNERS, None, _pools_objective),
+    Row(rules.UNDIRECTED_GRAPH, "ucb_max_n", "horizon_index"),
+    Row(rules.STRONG_OBSERVABILITY, "pooled_thompson", "horizon_index"),
+    Row(rules.STRONG_OBSERVABILITY, "exp3_set"),
+    Row(rules.COMPLETE_GRAPH, "greedy", "horizon_index"),
     # the level of the rewards
     Row(rules.UNIT_MEANS, "exp3_set exp3_g", "ucb_n"),
     Row(rules.NO_OFFSET, f"{_LINUCB} club sclub dis_linucb", _SMALL_RIDGE, _has_flat_prior),
