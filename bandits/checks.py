@@ -177,5 +177,5 @@ def _check_at_most(name: str, value: T, most: float) -> T:
 
 def _make_error(name: str, rule: str, value: object, why: str = "") -> BadParameter:
     plain_value = value.item() if isinstance(value, np.generic) else value
-    message = f"{name} must {rule}, got {plain_value!r:.60}"
-    return BadParameter(f"{message}: {why}" if why else message)
+    message = f"{name} must {rule}, got {'no value' if value is None else repr(plain_value):.60}"
+    return BadParameter(f"{message}: {why}" if why else message, parameter=name, missing=value is None)

@@ -128,7 +128,7 @@ class Duels(Arms):
         if sum(source is not None for source in (ratings, wins, n_options, data)) != 1:
             raise ValueError(
                 "Pass exactly one of ratings=[1200, 1100], wins (a preference matrix), n_options and data (a table of "
-                "votes)."
+                "votes)"
             )
 
         if n_options is None:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty
 from bandits.numerics.correlations import correlate_normals, positions_in_a_row, root_of_correlations
 from bandits.numerics.streams import Stream, Streams
@@ -64,8 +65,7 @@ def build_means(
             raise ValueError(f"n_arms is {n_arms} but {list_name} has {len(means)} entries: leave n_arms out")
         return _check_means(means)
 
-    if n_arms is None or n_arms < 1:
-        raise ValueError(f"n_arms must be at least 1, got {n_arms}")
+    n_arms = checks.at_least("n_arms", n_arms, 1)
     if prior is not None:
         draw, parameters = _parse_prior(prior, priors)
         return draw(streams.instance, n_arms, *parameters)

@@ -130,6 +130,12 @@ def test_foreign_or_damaged_run_folder_is_refused(bandits, tmp_path, content):
         assert result.err.count("\n") == 1
 
 
+def test_folder_of_the_log_is_refused_with_the_folder_of_its_run(bandits):
+    bandits("run", "--environment", "bernoulli(means=[0.2,0.6])", "--agents", "uniform", "--horizon", "9", "--out", "r")
+
+    assert bandits("show", "r/log").err.endswith("Name the run's folder, r\n")
+
+
 def test_nonempty_output_folder_is_left_untouched(bandits, tmp_path):
     (tmp_path / "r").mkdir()
     (tmp_path / "r" / "thesis.tex").write_text("precious")

@@ -14,8 +14,10 @@ import pytest
 from environment_examples import SIZE, any_actions, build, every_environment
 
 from bandits import environment, simulate
+from bandits.environments import Piecewise
 from bandits.errors import UsageError
 from bandits.protocol import Traits
+from bandits.simulation.specs import Spec
 
 TOLD = "agents are told the value, and rewards do not depend on it"
 REASONS = {
@@ -130,6 +132,7 @@ def test_no_numeric_parameter_is_silently_ignored(entry):
         ("collaborative", {"means": [[0.3, 0.8]], "n_learners": 2}, "sd", {"rewards": "gaussian"}),
         ("piecewise", {"means": [[0.3, 0.8]], "starts": [1]}, "sd", {"rewards": "gaussian"}),
         ("linear", {"n_arms": 2, "n_features": 2, "link": "logistic"}, "sd", {"link": "identity"}),
+        ("changing_linear", {"n_arms": 2, "n_features": 2, "link": "logistic"}, "sd", {"link": "identity"}),
         ("linear", {"n_arms": 2, "n_features": 1, "parameter": [0.5]}, "parameter_norm", {"parameter": None}),
         ("duels", {"ratings": [1100, 1200]}, "spread", {"ratings": None, "n_options": 2}),
         ("labels", {"data": TABLE, "label": "y"}, "side", {"data": "spring", "label": None}),
@@ -137,11 +140,15 @@ def test_no_numeric_parameter_is_silently_ignored(entry):
     ],
 )
 def test_idle_parameter_gets_a_warning_that_both_remedies_end(name, given, idle, remedy):
-    with pytest.warns(UserWarning, match=f"^{idle} has no effect"):
-        build(environment(name, **given, **{idle: 3}))
+    default = inspect.signature(environment(name, **given).entries[0].target).parameters[idle].default
+    for value in (3, default):
+        with pytest.warns(UserWarning, match=f"^{idle} has no effect"):
+            build(environment(name, **given, **{idle: value}))
 
     with warnings.catch_warnings(action="error"):
         build(environment(name, **given))
+        build(Spec.from_json("environment", environment(name, **given).as_json()))  # as `resume` does
+        build(pickle.loads(pickle.dumps(environment(name, **given))))  # as a worker does
         build(environment(name, **given | remedy, **{idle: 3}))
 
 
@@ -153,3 +160,34 @@ def test_sweep_of_rewards_beside_one_sd_plays_and_stores_the_warning():
 
     assert len(log.summary()) == 2
     assert str(log).count("sd has no effect") == 1
+
+
+class Forwarding(Piecewise):
+    def __init__(self, streams, *, sd: float = 1.0):
+        super().__init__(streams, means=[[0.3, 0.8]], starts=[1], sd=sd)
+
+
+class OwnNoise(Piecewise):
+    def __init__(self, streams, *, sd: float = 1.0):
+        super().__init__(streams, means=[[0.3, 0.8]], starts=[1])
+        self.own_sd = sd
+
+
+def test_users_class_gets_the_warning_only_for_a_given_value_that_it_passes_on():
+    with pytest.warns(UserWarning, match="^sd has no effect"):
+        build(environment(Forwarding, sd=1))
+
+    with warnings.catch_warnings(action="error"):
+        build(environment(Forwarding))
+        build(environment(OwnNoise, sd=1.0))
+
+
+@pytest.mark.parametrize("weight", [1, 3])
+def test_weight_of_costs_by_name_gets_no_warning(weight):
+    ratings = pd.DataFrame({"who": [1, 1, 2, 2], "what": ["y", "x", "x", "y"], "stars": [1, 2, 3, 5]})
+    columns = {"user": "who", "item": "what", "rating": "stars"}
+
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        build(environment("scored", data=ratings, **columns, costs={"y": 0.5, "x": 0.25}, cost_weight=weight))
+
+    assert caught == []

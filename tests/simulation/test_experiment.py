@@ -226,7 +226,7 @@ def test_changed_horizon_keeps_earlier_listed_checkpoints():
         ({"prior": "unifrom", "n_arms": 3}, "prior must be one of"),
         ({"prior": "beta:2", "n_arms": 3}, "2 numbers.*beta:1,1.*'beta:2'"),
         ({"prior": "uniform:1,0", "n_arms": 3}, "takes the lower number first"),
-        ({"prior": "uniform"}, "n_arms must be at least 1"),
+        ({"prior": "uniform"}, "n_arms must be .* at least 1, got no value"),
         ({"best": 0.5, "n_arms": 3}, "best and gap are both required"),
         ({"best": 0.5, "gap": -0.1, "n_arms": 3}, "gap must be at least 0"),
         ({"best": 0.5, "gap": 0.6, "n_arms": 3}, "not a probability"),

@@ -67,6 +67,8 @@ def _explain_missing_run(location: str) -> str:
         return f"its tuning has not ended. Repeat the command that began it; {path / 'tuning'} has the results so far"
     if path.joinpath("search.json").is_file():
         return "an earlier release wrote this search. Repeat its command with the same --out, which converts the folder"
+    if path.name == "log" and path.with_name("run.json").is_file():
+        return f"it holds only the log of a run. Name the run's folder, {path.parent}"
     if "://" in location or (path.is_dir() and not any(path.glob("*/run.json"))):
         return "it has no run.json"
     if path.is_dir():

@@ -129,7 +129,7 @@ WRONG = [
     ({"features": [[1.0, float("nan")]]}, "features[0][1] = nan is not a finite number"),
     ({"features": [[1.0], [float("inf")]]}, "features[1][0] = inf is not a finite number"),
     ({"features": "ball", "n_arms": 2, "n_features": 2}, "features must be one of 'sphere', 'cube', 'gaussian' or"),
-    ({"n_features": 2}, "n_arms must be a finite number of at least 1, got None"),
+    ({"n_features": 2}, "n_arms must be a finite number of at least 1, got no value"),
     ({"n_arms": 2, "n_features": 0}, "n_features must be at least 1, got 0"),
     ({"n_arms": 0, "n_features": 2}, "n_arms must be at least 1, got 0"),
     ({"features": [[1.0, 2.0]], "n_features": 3}, "n_features is 3, but features implies 2"),

@@ -98,7 +98,7 @@ def test_least_squares_adversary_maximises_the_loss_of_the_fit():
         ({"features": [[1.0, 1.0]]}, "length at most 1, the longest has 1.41421"),
         ({"features": [[1.0], [0.5, 0.5]]}, r"features\[1\] has 2 numbers, expected 1"),
         ({"features": []}, "features is empty"),
-        ({"n_arms": 3}, "n_features must be a finite number of at least 1, got None"),
+        ({"n_arms": 3}, "n_features must be a finite number of at least 1, got no value"),
         ({"n_arms": 3, "n_features": 2, "sparsity": 3}, "sparsity must be a whole number from 1 to 2"),
         ({"n_arms": 3, "n_features": 2, "epsilon": -1.0}, "epsilon must be at least 0"),
         ({"n_arms": 3, "n_features": 2, "adversary": "evil"}, "adversary must be"),

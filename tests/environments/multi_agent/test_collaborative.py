@@ -204,8 +204,9 @@ def test_random_sticky_sets_have_the_stated_size_and_failure_probability(
     player = GosineContextUnaware(env.problem, Streams(0, 500), sticky="random", gamma=gamma)
 
     assert player.n_sticky == size
-    stated = float(player.remarks[0].rpartition(" ")[2])
-    assert stated == pytest.approx(miss, rel=1e-3)
+    assert player.remarks == []
+    stricter = GosineContextUnaware(env.problem, Streams(0, 500), sticky="random", sticky_size=size, gamma=miss / 2)
+    assert f"up to {miss:.3g}, which exceeds gamma" in stricter.remarks[0]
 
     held = (player.arms[:, :size] == env.best[env.bandit][:, None, None]).any(axis=1)
     missed = 1.0 - np.array([held[env.bandit == b].any(axis=0) for b in range(n_bandits)]).all(axis=0).mean()
@@ -343,7 +344,7 @@ INVALID_PARAMETERS = [
     ({"n_learners": 2, "means": []}, "means is empty: .* for each bandit"),
     ({"n_learners": 2, "means": [[0.5]], "n_arms": 3}, "n_arms is 3, but means implies 1"),
     ({"n_bandits": 5, "n_arms": 3}, r"n_arms \(3\) must be at least n_bandits \(5\)"),
-    ({"means": [0.1, 0.2]}, "means must be .*lists of numbers"),
+    ({"means": 0.1}, "means must be .*lists of numbers"),
     ({"away": [[0, 0, 2]]}, "each entry of away must be"),
     ({"splits": [[1, 2, 24]]}, "with 1 <= n < N"),
     ({"active_links": 0.0}, "active_links must be a probability"),

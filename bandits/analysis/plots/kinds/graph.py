@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -128,7 +129,8 @@ def draw_graph(
 def _rebuild_feedback_graph(cell: CellInfo) -> FeedbackGraph | None:
     """Rebuild a cell's environment from the stored parameters, and return the feedback graph."""
     try:
-        environment = Spec("environment", cell.environment_name, cell.environment_parameters).build(Streams(0, 2))
+        with warnings.catch_warnings(action="ignore"):  # the run has stored its warnings; defaults count as given here
+            environment = Spec("environment", cell.environment_name, cell.environment_parameters).build(Streams(0, 2))
     except BanditsError:  # a plug-in or data file is missing
         return None
     graph: FeedbackGraph | None = environment.problem.feedback_graph
