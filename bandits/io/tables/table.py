@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import unicodedata
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -184,12 +185,14 @@ class Table:
         return self.column(name)
 
     def warn_of_json(self, name: str) -> None:
-        """Warn if most cells of a column are JSON objects, which are read as texts, and not as nested records."""
+        """Warn if most cells of a column are JSON objects or Python's dicts, which are read as texts."""
         texts = [cell.replace(" ", "") for cell in self.column(name).dropna()[:SAMPLE_CELLS] if isinstance(cell, str)]
-        if 2 * sum(text.startswith("{") and '":' in text for text in texts) > len(texts) - texts.count("{}"):
+        objects = [text for text in texts if re.match(r"""\{\s*(["']).*\1:""", text)]
+        if 2 * len(objects) > len(texts) - texts.count("{}"):
+            kind, parse = ("dicts", "ast.literal_eval") if objects[0][1] == "'" else ("JSON objects", "json.loads")
             warn_at_caller(
-                f"column {name!r} holds JSON objects as texts, which count as categories or as users' ids: to use "
-                f"their fields, pass a data frame in which the column is frame[{name!r}].dropna().map(json.loads)"
+                f"column {name!r} holds {kind} as texts, which count as categories or as users' ids: to use "
+                f"their fields, pass a data frame in which the column is frame[{name!r}].dropna().map({parse})"
             )
 
     def rows(self, wanted: Any) -> Table:
@@ -285,12 +288,15 @@ class Table:
         """Return several columns as `numbers`, side by side: (n, len(names))."""
         return np.stack([self.numbers(name, what) for name in names], axis=1)
 
+    def suggest_dates(self) -> str:
+        """Return the remedy for a table without default features that has a column of ISO dates, or an empty text."""
+        dates = [name for name in self.frame if parse_iso_dates(self.frame[name]) is not None][:1]
+        return f"to use dates, add --features {shell_quote(dates[0])} (in Python features={dates})" if dates else ""
+
     def features(self, names: Sequence[str]) -> FloatArray:
         """Return several columns as `vectors`, side by side and standardised."""
         if not names:
-            remedy = "add one, such as an embedding"
-            if dates := [name for name in self.frame if parse_iso_dates(self.frame[name]) is not None][:1]:
-                remedy = f"to use dates, add --features {shell_quote(dates[0])} (in Python features={dates})"
+            remedy = self.suggest_dates() or "add one, such as an embedding"
             raise BadParameter(f"{self.name} has no column of numbers to use as features: {remedy}")
         vectors = [self.vectors(name) for name in self.find_features(names)]
         return standardise_columns(np.concatenate(vectors, axis=1), self.name)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import json
 from datetime import datetime, timedelta, timezone
 from zoneinfo import ZoneInfo
@@ -62,6 +63,7 @@ MISREAD = {
     "'outcome.clicked' is a feature": declare_outcomes,
     "'context' holds JSON objects": lambda: declare_table(context=OBJECTS),
     "'payload' holds JSON objects": lambda: declare_log(payload=[f'{{"id" : {i}}}' for i in range(N)]),
+    "'user' holds dicts": lambda: declare_table(user=[str({"level": i % 3}) for i in range(N)]),
     "'tenure' has empty cells": lambda: declare_table(tenure=SPANS),
     "'time' mixes UTC offsets": lambda: declare_log(time=TIMES),
     "'visit.time' mixes UTC offsets": lambda: declare_log(["visit"], visit=[{"time": time} for time in TIMES]),
@@ -139,8 +141,9 @@ def test_replay_and_simulator_of_a_log_share_one_warning():
     assert len(caught) == 1
 
 
-def test_parsed_json_gives_its_fields():
-    records = pd.Series([None, *OBJECTS[1:]]).dropna().map(json.loads)
+@pytest.mark.parametrize("parse", [json.loads, ast.literal_eval])
+def test_parsed_objects_give_their_fields(parse):
+    records = pd.Series([None, *OBJECTS[1:]]).dropna().map(parse)
 
     assert {source.column for source in list_sources(declare_table(context=records))} == {"age", "context.level"}
 
@@ -157,9 +160,10 @@ def test_long_codes_as_texts_stay_distinct():
     assert {source.key for source in list_sources(spec)} == {str(code or "") for code in CODES}
 
 
-def test_predict_names_the_argument_that_uses_dates(tmp_path):
+@pytest.mark.parametrize("has_id", [False, True])
+def test_predict_names_the_argument_that_uses_dates(tmp_path, has_id):
     table = pd.DataFrame({"day": pd.date_range("2025-01-01", periods=60), "level": np.arange(60.0) ** 2})
-    table.to_csv(tmp_path / "levels.csv", index=False)
+    table.to_csv(tmp_path / "levels.csv", index=has_id, index_label="id")
 
     with pytest.raises(BadParameter, match=r"--features day \(in Python features=\['day'\]\)"):
         predict(tmp_path / "levels.csv", label="level")
