@@ -15,7 +15,7 @@ from ...io.tables.alignment import get_index
 from ...io.tables.file_formats.logs import tabulate_feedback
 from ...io.tables.files import is_file, read_log_table
 from ...io.tables.frames import convert_to_pandas, is_frame
-from ...io.tables.nested import flatten_columns, list_nested_columns
+from ...io.tables.nested import flatten_columns, is_needed, list_nested_columns
 from ...io.tables.sparse_files import has_events, read_events
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray, IntArray
@@ -158,7 +158,7 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     frame = convert_to_pandas(data) if is_frame(data) else None
     records = {}
     if frame is not None and len(frame) == len(rows):  # a rule may ask for the text "007"
-        nested = list_nested_columns(frame, whole=[role.partition(".")[0] for role in roles])
+        nested = [name for name in list_nested_columns(frame) if not is_needed(str(name), roles)]
         records = {name: frame[name].to_numpy(na_value=None) for name in nested}
         frame = flatten_columns(frame, list_nested_columns(frame))
         raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]

@@ -130,7 +130,7 @@ class _Row(dict[str, Any]):
 def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
     has_words = log.table is not None and log.table.schema.omits_zeros  # a word such as "shop.com" is no field
-    names = {str(column).partition(".")[0] for column in log.raw if "." in str(column) and not has_words}
+    names = {name.partition(".")[0] for name in log.raw if isinstance(name, str) and "." in name and not has_words}
     records = {name: gather_records(log.raw, name) for name in names - log.records.keys()} | dict(log.records)
     rows = []
     for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows)):

@@ -191,7 +191,7 @@ class Table:
         if 2 * len(objects) > len(texts) - texts.count("{}"):
             kind, parse = ("dicts", "ast.literal_eval") if objects[0][1] == "'" else ("JSON objects", "json.loads")
             warn_at_caller(
-                f"column {name!r} holds {kind} as texts, which count as categories or as users' ids: to use "
+                f"column {name!r} holds {kind} as texts, which count as categories or ids, or are left out: to use "
                 f"their fields, pass a data frame in which the column is frame[{name!r}].dropna().map({parse})"
             )
 

@@ -302,8 +302,8 @@ def _read_quantities(table: Table, name: str) -> FloatArray:
 def read_words(table: Table, name: str) -> list[str]:
     """Return the cells of a column as they were written, such as 007, with "" for an empty cell."""
     column = table.as_written(name)
-    if column.dtype.kind == "f" and column.hasnans and column.abs().max() > 2**53:
-        warn_at_caller(f"column '{name}' has gaps, so its codes above 2**53 are rounded and merge: store them as texts")
+    if column.dtype.kind == "f" and column.hasnans and column.abs().between(2**53, 2**64).any():
+        warn_at_caller(f"column '{name}' has gaps, so whole numbers above 2**53 may merge: store them as texts")
     return ["" if empty else as_text(cell) for cell, empty in zip(column.tolist(), column.isna(), strict=True)]
 
 

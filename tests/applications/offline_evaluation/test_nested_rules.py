@@ -85,3 +85,13 @@ def test_word_with_a_dot_is_no_record(tmp_path):
     evaluate_policy(lambda row: seen.append(("shop.com" in row, "shop" in row)) or 1, path)
 
     assert {*seen} == {(True, False)}
+
+
+def test_record_with_a_dot_in_its_name_lacks_the_reward():
+    log = pd.DataFrame(EVENTS).rename(columns={"outcome": "event.outcome"})
+    log[0.5] = 1  # a dot in a name that is no text
+
+    row = collect_rows(log, "event.outcome.paid")[0]
+
+    assert row["event.outcome"] == {"page": 1}
+    assert row.get("event.outcome.paid") is None

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import copy
+import pickle
 from datetime import date, datetime, timedelta, timezone
 
 import numpy as np
@@ -12,6 +14,7 @@ import pytest
 from bandits import Policy, environment, evaluate_policy
 from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.errors import BadParameter
+from bandits.io.plugins.fingerprint import fingerprint
 
 N = 60
 DAYS = pd.Series(pd.date_range("2024-01-01", periods=N, freq="3D", unit="s"))
@@ -154,3 +157,12 @@ def test_policy_without_a_recorded_unit_takes_only_numbers(tmp_path):
     assert estimate(older, APRIL_FIRST) == estimate(policy, "2024-04-01")
     with pytest.raises(BadParameter, match="train it again"):
         older.act({"joined": "2024-04-01"})
+
+
+def test_preparation_that_was_pickled_without_units_keeps_its_fingerprint():
+    preparation = train(DAYS).problem.preparation()
+    older = copy.copy(preparation)
+    del vars(older)["time_units"]
+
+    assert pickle.loads(pickle.dumps(older)).time_units == {}
+    assert fingerprint(older).digest == fingerprint(preparation).digest is not None

@@ -86,6 +86,7 @@ READ_RIGHTLY = {
         time=pd.Series([datetime(2025, 1 + i % 12, 1, tzinfo=ZoneInfo("Europe/Paris")) for i in range(N)], dtype=object)
     ),
     "long codes without gaps": lambda: declare_table(["code"], code=[code or 7 for code in CODES]),
+    "infinity with gaps": lambda: declare_table(["code"], code=[None, 1.0, np.inf] * (N // 3)),
     "short codes with gaps": lambda: declare_table(["code"], code=[code and code % 1000 for code in CODES]),
 }
 
