@@ -25,7 +25,7 @@ from types import FrameType
 from typing import Any
 
 from ...checkout import PACKAGE
-from ...errors import is_library
+from ...errors import get_module, is_library
 from ..store.cache import cache_folder
 from ..store.driver_files import DELIVERED
 from . import import_watch
@@ -187,7 +187,7 @@ class Recorder:
             elif event == "open" and arguments[2] & _WRITE_FLAGS:
                 if not _as_path(arguments[0]).is_dir():  # as for a temporary file without a name
                     self._outputs.add(_as_path(arguments[0]).absolute())
-            elif not _get_module(frame).startswith(("importlib._bootstrap", "zipimport")):
+            elif not get_module(frame).startswith(("importlib._bootstrap", "zipimport")):
                 self._note_path(event, arguments[0], frame)
 
     def _note_variable(self, name: str, frame: FrameType) -> None:
@@ -222,7 +222,7 @@ class Recorder:
             self._run.add(Path(file).absolute())
             return
 
-        while frame.f_back and _get_module(frame).startswith(("importlib", import_watch.__name__)):
+        while frame.f_back and get_module(frame).startswith(("importlib", import_watch.__name__)):
             frame = frame.f_back
         if self._is_user_frame(frame) and (package := _name_package(module)):
             self._reads.setdefault(("package", package, owners), self._read_package("package", package))
@@ -271,7 +271,7 @@ class Recorder:
         """Return the owners of a read; none if the engine or a library reads for itself."""
         owners: set[str] = set()
         may_be_cached = False
-        while frame is not None and not (module := _get_module(frame)).startswith("bandits.scheduler"):
+        while frame is not None and not (module := get_module(frame)).startswith("bandits.scheduler"):
             if self._is_user_frame(frame):
                 names = {frame.f_code.co_qualname, f"import {module}"}
                 owners |= names | _list_globals(frame)
@@ -287,7 +287,7 @@ class Recorder:
         return frozenset(owners)
 
     def _is_user_frame(self, frame: FrameType) -> bool:
-        package = _get_module(frame).partition(".")[0]
+        package = get_module(frame).partition(".")[0]
         return package in self._user_packages or not _is_installed(package)
 
     def _is_system_file(self, path: Path) -> bool:
@@ -406,10 +406,6 @@ def _name_package(module: str) -> str | None:
     if package in _IN_RUN_JSON or package in sys.stdlib_module_names:
         return None
     return package
-
-
-def _get_module(frame: FrameType) -> str:
-    return str(frame.f_globals.get("__name__"))
 
 
 def _as_path(raw_path: str | bytes) -> Path:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any, NamedTuple
 
-from ...errors import location_in
+from ...errors import get_module, location_in
 from ...numerics.streams import STREAM_NUMBERS, Stream, Streams
 
 _KEPT_ROUNDS = 8  # few, because a frame keeps its arrays alive
@@ -72,20 +72,16 @@ def _find_origin() -> _Draw:
     """Return the origin of the draw that is being made."""
     frame = inspect.currentframe()
     assert frame is not None
-    while _get_module(frame) in (__name__, Stream.__module__) and frame.f_back is not None:
+    while get_module(frame) in (__name__, Stream.__module__) and frame.f_back is not None:
         frame = frame.f_back
     location = location_in(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)
 
     call = frame
-    while call.f_back is not None and not _get_module(call.f_back).startswith("bandits."):
+    while call.f_back is not None and not get_module(call.f_back).startswith("bandits."):
         if call.f_code.co_name in _IDEMPOTENT_METHODS:
             break
         call = call.f_back
-    return _Draw(location, not _get_module(frame).startswith("bandits."), call)
-
-
-def _get_module(frame: FrameType) -> str:
-    return str(frame.f_globals.get("__name__"))
+    return _Draw(location, not get_module(frame).startswith("bandits."), call)
 
 
 def _is_accidental_repeat(first: _Draw, second: _Draw) -> bool:
