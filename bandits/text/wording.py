@@ -61,6 +61,11 @@ def shorten_text(text: str, most: int = MAX_LINE_LENGTH) -> str:
     return f"{text[: most // 2]} ... ({len(text):,} characters) ... {text[-(most // 2) :]}"
 
 
+def format_briefly(value: object, most: int = 60) -> str:
+    """Format a value in one line of about ``most`` characters at most."""
+    return shorten_text(" ".join(repr(value).split()), most)
+
+
 def one_line(text: str) -> str:
     """Convert untrusted text to one printable line. Long words are shortened first, and then the whole line."""
     words = _LONG_WORD.sub(lambda match: shorten_text(match[0], MAX_WORD_LENGTH), text)

@@ -9,7 +9,7 @@ import numpy as np
 
 from bandits.errors import PlayError
 from bandits.protocol import Context, FloatArray
-from bandits.text.wording import shorten_text
+from bandits.text.wording import format_briefly as format_briefly
 
 _MAX_FEATURES = 100_000  # states, or numbers of a vector: the context has a row for each
 
@@ -99,8 +99,3 @@ def make_observation_converter(spaces: Any, space: Any, size: int) -> FiniteStat
         f"needs a Box, Discrete or MultiDiscrete observation space, or a Tuple of Discrete, got "
         f"{format_briefly(space)}: register a version with the wrapper FlattenObservation"
     )
-
-
-def format_briefly(value: object) -> str:
-    """Format a value in one short line."""
-    return shorten_text(" ".join(repr(value).split()), 60)

@@ -12,7 +12,7 @@ from typing import Any
 from ...errors import find_nearest_name
 from ...interfaces import supports
 from ...protocol import Abilities, Traits, get_declared_type
-from ...text.wording import shorten_text
+from ...text.wording import format_briefly
 from ..state import SupportsStateViews
 
 # The engine reads these before it constructs the agent.
@@ -110,5 +110,5 @@ def _collect_user_attributes(holder: object) -> dict[str, Any]:
 def _format_attribute(holder: object, name: str, value: object) -> str:
     text = "a method"
     if not callable(value):
-        text = shorten_text(" ".join(repr(value).split()), 40)
+        text = format_briefly(value, 40)
     return f"{type(holder).__name__}.{name} = {text}"

@@ -21,7 +21,7 @@ from ...numerics.streams import Streams
 from ...problem import SparseFeedback
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Environment, Feedback, Problem, Traits
-from ...text.wording import shorten_text
+from ...text.wording import format_briefly
 from ..checking.observation_checks import guard_step
 from ..checking.validation import RoundValidator
 from ..playing.loop import MIN_LANES
@@ -52,7 +52,7 @@ class Replications:
     def __init__(self, spec: Spec, horizon: int | None) -> None:
         if not isinstance(spec, Spec) or spec.kind != "environment":
             raise BadParameter(
-                f"expected an environment, such as environment('river_swim'), got {_format_briefly(spec)}"
+                f"expected an environment, such as environment('river_swim'), got {format_briefly(spec)}"
             )
         self._spec = spec
         self._seed = secrets.randbits(64)
@@ -64,7 +64,7 @@ class Replications:
 
         if isinstance(horizon, bool) or not isinstance(horizon, int | np.integer) or not 1 <= horizon < 2**32:
             raise BadParameter(
-                f"horizon must be a number of rounds, such as horizon=1000, got {_format_briefly(horizon)}"
+                f"horizon must be a number of rounds, such as horizon=1000, got {format_briefly(horizon)}"
             )
         if horizon > (traits.most_rounds or horizon):
             raise BadParameter(f"the data of {spec.label} hold {traits.most_rounds:,} rounds: shorten the horizon")
@@ -159,7 +159,7 @@ class Replications:
         is_sequence = space.shape and isinstance(action, list | tuple)
         candidate = np.asarray(action) if is_sequence else action
         if candidate not in space:
-            raise BadParameter(f"the action must lie in {_format_briefly(space)}, got {_format_briefly(action)}")
+            raise BadParameter(f"the action must lie in {format_briefly(space)}, got {format_briefly(action)}")
 
     def step(self, action: Any) -> tuple[Any, dict[str, Any]]:
         """Play an action of `action_space`, or one for each learner. Returns the reward and the other feedback."""
@@ -224,7 +224,3 @@ def _request_dense_contexts(environment: Environment) -> Environment:
     if context is not None and context.sparse and supports(environment, SupportsContextForms):
         environment.show_contexts("dense")
     return environment
-
-
-def _format_briefly(value: object) -> str:
-    return shorten_text(" ".join(repr(value).split()), 60)
