@@ -6,6 +6,7 @@ import math
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
+from numbers import Real
 from typing import Any, Literal
 
 import numpy as np
@@ -149,6 +150,11 @@ def is_rounded_zero(weights: FloatArray) -> BoolArray:
     """Mark the weights that are negative only by rounding in float32, such as 1 minus the rest of a row."""
     tolerance = 1e-6 * min(float(weights.max(initial=0.0)), 1.0)
     return (weights < 0) & (weights > -tolerance)
+
+
+def is_whole(value: Any) -> bool:
+    """Return whether a value is a whole number, such as 3 or 3.0."""
+    return isinstance(value, int) or (isinstance(value, Real) and float(value).is_integer())
 
 
 def to_weight(value: Any) -> float:
