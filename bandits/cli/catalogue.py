@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
+from ..analysis.results.grouping import group_by
 from ..registry import Entry, Kind, describe, list_loaded_entries, listed_entries
 from ..text.paper_names import PAPER_NAMES, PaperName, find_paper_names
 from ..text.search import search
@@ -49,10 +50,8 @@ def get_setting(entry: Entry) -> str:
 def group_by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
     """Group entries by `get_setting`: no setting first, then the core settings, others by name, and plug-ins."""
     order = {folder: i for i, folder in enumerate(("", *_LEADING_FOLDERS))}
-    groups: dict[str, list[Entry]] = {}
-    for entry in sorted(entries, key=lambda e: (not e.built_in, order.get(e.folder, len(order)), get_setting(e))):
-        groups.setdefault(get_setting(entry), []).append(entry)
-    return groups
+    ordered = sorted(entries, key=lambda e: (not e.built_in, order.get(e.folder, len(order)), get_setting(e)))
+    return group_by(ordered, get_setting)
 
 
 def list_paper_names(entry: Entry) -> list[PaperName]:

@@ -18,10 +18,8 @@ def inherit_descriptions(cls: type) -> None:
     for base in reversed(cls.__mro__[1:]):  # the nearest base class comes last, and wins
         inherited.update(_read_descriptions(base))
 
-    missing = []
-    for parameter in list_keyword_parameters(cls):
-        if parameter.name in inherited and parameter.name not in declared:
-            missing.append(inherited[parameter.name])
+    names = [parameter.name for parameter in list_keyword_parameters(cls)]
+    missing = [inherited[name] for name in names if name in inherited and name not in declared]
 
     if cls.__doc__ and missing:
         before, _, after = _split_docstring(cls)
