@@ -270,7 +270,8 @@ class Folder:
     def _make_write_error(self, name: str, error: OSError, verb: str = "write") -> StoreError:
         if self.is_local and not self.path.is_dir():
             return self.make_removed_error()
-        return StoreError(f"cannot {verb} {self._join_location(name)}: {describe_os_error(error)}")
+        location = f"{self.place}/{name}" if name else self.place
+        return StoreError(f"cannot {verb} {location}: {describe_os_error(error)}")
 
     def _make_second_writer_error(self) -> StoreError:
         return StoreError(
@@ -287,9 +288,6 @@ class Folder:
             if getattr(error, "winerror", None) in _SHARING_VIOLATIONS:
                 raise self._make_write_error(name, error, verb) from error
             raise
-
-    def _join_location(self, name: str) -> str:
-        return f"{self.place}/{name}" if name else self.place
 
     def _path(self, name: str) -> str:
         return f"{self._root}/{name}" if name else self._root
