@@ -9,7 +9,7 @@ import numpy as np
 
 from bandits.errors import PlayError
 from bandits.protocol import Context, FloatArray
-from bandits.text.wording import format_briefly as format_briefly
+from bandits.text.wording import format_briefly
 
 _MAX_FEATURES = 100_000  # states, or numbers of a vector: the context has a row for each
 
