@@ -147,7 +147,9 @@ def test_other_recipe_without_a_fingerprint_trains_at_every_call(load_text, monk
 @pytest.mark.filterwarnings("error")
 def test_recipe_that_opens_its_log_in_a_method_trains_once(load_text, monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
-    load_text(RECIPE.replace("LOSSES.append(loss.item())", "with open('loss.txt', 'a') as log: print(1, file=log)"))
+    load_text(
+        RECIPE.replace("LOSSES.append(loss.item())", "with open('loss.txt', 'a') as self.log: print(1, file=self.log)")
+    )
     monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
 
     assert train_weight() == train_weight() == -2
