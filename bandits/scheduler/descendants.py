@@ -2,15 +2,18 @@
 
 Workers stay in the terminal's process group, and ``torchrun`` gives each rank a group of its own. So no signal to a
 group reaches exactly these processes.
+
+A worker without a driver runs this file as a program, which kills the worker, and then ends the worker's descendants.
 """
 
 from __future__ import annotations
 
 import os
+import sys
 import time
 from collections import defaultdict
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import psutil
@@ -33,14 +36,7 @@ def end_processes(processes: Iterable[psutil.Process], grace_s: float) -> None:
     """Send SIGTERM to processes and their descendants, and SIGKILL to all that are left after ``grace_s`` seconds."""
     family = _add_descendants(processes)
     deadline = time.monotonic() + grace_s
-    pipes: list[int] = []
     try:
-        # A killed worker has closed the pipes that captured the output, so a script's last print would fail.
-        for path in (f"/proc/{process.pid}/fd/{stream}" for process in family for stream in (1, 2)):
-            with suppress(OSError):  # only Linux has these paths
-                if Path(path).is_fifo():
-                    pipes.append(os.open(path, os.O_RDONLY | os.O_NONBLOCK))
-
         for process in family:
             with suppress(psutil.Error):
                 process.terminate()
@@ -50,8 +46,20 @@ def end_processes(processes: Iterable[psutil.Process], grace_s: float) -> None:
         for process in _add_descendants(family):
             with suppress(psutil.Error):
                 process.kill()
-        for pipe in pipes:
-            os.close(pipe)
+
+
+@contextmanager
+def keep_output_open(processes: Iterable[psutil.Process]) -> Iterator[None]:
+    """On Linux, hold the pipes that capture the processes' output. Without a reader, a script's next print fails."""
+    with ExitStack() as stack:
+        for path in (f"/proc/{process.pid}/fd/{stream}" for process in processes for stream in (1, 2)):
+            with suppress(OSError):
+                if sys.platform == "linux" and Path(path).is_fifo():
+                    import fcntl
+
+                    stack.callback(os.close, pipe := os.open(path, os.O_RDONLY | os.O_NONBLOCK))
+                    fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, 2**20)  # room for the output, which nobody reads
+        yield
 
 
 def is_running(process: psutil.Process) -> bool:
@@ -68,3 +76,12 @@ def _add_descendants(processes: Iterable[psutil.Process]) -> set[psutil.Process]
             with suppress(psutil.Error):
                 family |= {process, *process.children(recursive=True)}
     return family
+
+
+if __name__ == "__main__":
+    worker = psutil.Process(int(sys.argv[1]))
+    worker.suspend()  # so that no script starts after the scan
+    scripts = map_descendants(worker.pid)[worker.pid] - {psutil.Process()}
+    with keep_output_open(scripts):
+        worker.kill()
+        end_processes(scripts, GRACE_S)

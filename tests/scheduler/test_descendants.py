@@ -29,7 +29,7 @@ folder = pathlib.Path(__file__).parent
 if "stubborn" in sys.argv:
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
 rank = subprocess.Popen(["sleep", "300"], start_new_session=True)
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(print("saving", flush=True) or (folder / "terminated").touch()))
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(print("." * 10**5, flush=True) or (folder / "terminated").touch()))
 (folder / "draft").write_text(f"{os.getpid()} {rank.pid}")
 (folder / "draft").rename(folder / "pids")
 signal.pause()
