@@ -11,11 +11,11 @@ from ....errors import NotLogged
 from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
 from ...results.trials.front import ScoredTrial, score_trials
+from ..figure import Figure
 from ..style import plain_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
 
 _FRONT_COLOUR = "#D55E00"
 _GREY = "#8C8C8C"
@@ -30,8 +30,6 @@ def draw_front(log: NeuralLog) -> Figure:
     Raises:
         NotLogged: No trial has finished.
     """
-    from ..figure import Figure as StyledFigure
-
     trials = [trial for trial in score_trials(log) if trial.state == "finished"]
     if not trials:
         raise NotLogged("no trial of the search has a value: there is nothing to draw")
@@ -41,7 +39,7 @@ def draw_front(log: NeuralLog) -> Figure:
     columns = min(len(pairs), _MAX_COLUMNS)
     rows = math.ceil(len(pairs) / columns)
     height = 4.2 if len(pairs) == 1 else 2.8 * rows + 0.5
-    figure = StyledFigure(figsize=(8.7, height), layout="constrained")
+    figure = Figure(figsize=(8.7, height), layout="constrained")
     axes = figure.subplots(rows, columns, squeeze=False).flatten()
 
     for axis, (y, x) in zip(axes, pairs, strict=False):

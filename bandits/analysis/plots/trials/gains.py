@@ -12,11 +12,11 @@ from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
 from ...results.trials.variants import Variant
 from ...statistics.comparison import Gain, gains_over, reference_of
+from ..figure import Figure
 from ..style import line_style, plain_text, wrap_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
 
 
 _ROW_HEIGHT = 0.24  # height of a variant's row, in inches
@@ -40,8 +40,6 @@ def draw_gains(opened: NeuralLog) -> Figure:
     Raises:
         NotLogged: The run has no reference.
     """
-    from ..figure import Figure as StyledFigure
-
     tasks = _collect_panels(opened)
     if not tasks:
         raise NotLogged("this run has no reference variant to compare the others with")
@@ -68,7 +66,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
         row_heights[task] * len(labels[task]) + 0.7 + 0.2 * len(title.splitlines()) for task, _, title in figure_rows
     ]
 
-    figure = StyledFigure(figsize=(width, sum(heights)), layout="constrained")
+    figure = Figure(figsize=(width, sum(heights)), layout="constrained")
     subfigures: Any = figure.subfigures(len(figure_rows), 1, height_ratios=heights, squeeze=False)[:, 0]
     for subfigure, (task, panels, title) in zip(subfigures, figure_rows, strict=True):
         if title:

@@ -5,22 +5,19 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import evaluate_claim, summarise_run
 from ...results.trials.front import describe_front, score_trials
 from ...results.trials.search import describe_winner, rank_trials
+from ..figure import Figure
 from ..style import plain_text
 from .front import draw_front
 from .pictures import collect_tensors_by_task, draw_pictures
 from .quality import draw_quality
 from .search import draw_settings
 from .trade_off import draw_trade_off, find_trade_off_metrics
-
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
-
 
 _CHARACTERS_PER_INCH = 13  # characters per inch in the heading
 _LINE_HEIGHT = 0.17  # inches
@@ -36,8 +33,6 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
     Raises:
         NotLogged: The run compares nothing.
     """
-    from ..figure import Figure as StyledFigure
-
     if opened.search:
         if opened.objectives:
             figure = draw_front(opened)
@@ -60,7 +55,7 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
     )
     heights = [_LINE_HEIGHT * (text.count("\n") + 2), *(figure.get_figheight() for figure in drafts)]
 
-    figure = StyledFigure(figsize=(width, sum(heights)), layout="constrained")
+    figure = Figure(figsize=(width, sum(heights)), layout="constrained")
     heading, *subfigures = cast(Any, figure.subfigures(len(heights), 1, height_ratios=heights))
     heading.text(0.01, 0.5, plain_text(text), va="center", fontsize=9)
     for draw, subfigure in zip(parts, subfigures, strict=True):

@@ -13,11 +13,11 @@ from ...results.trial_log import NeuralLog
 from ...results.trials.claims import name_representatives
 from ...results.trials.images import TensorByReplication, find_white_levels, standardise_images
 from ...results.trials.variants import Variant
+from ..figure import Figure
 from ..style import wrap_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
 
 
 Row = tuple[str, Sequence[int], Mapping[str, TensorByReplication]]  # task, replications, and the columns of the task
@@ -47,8 +47,6 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
     Raises:
         NotLogged: No trial saved a tensor.
     """
-    from ..figure import Figure as StyledFigure
-
     tasks = {task: columns for task, columns in collect_tensors_by_task(opened).items() if columns}
     if not tasks:
         raise NotLogged("no trial kept a tensor")
@@ -69,7 +67,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
     width = lefts.max() + 1
     size = (cell_width * width + 1.3, cell_height * len(rows) + 0.5)
 
-    figure: Figure = inside or StyledFigure(figsize=size, layout="constrained")
+    figure: Figure = inside or Figure(figsize=size, layout="constrained")
     axis = figure.subplots()  # a single Axes for all images: each Axes costs a tenth of a second
     for row, (_, replications, columns) in enumerate(rows):
         for replication, block in zip(replications, lefts, strict=False):

@@ -19,13 +19,13 @@ from ...results.trial_log import NeuralLog
 from ...results.trials.claims import get_method_name, get_shown_name, group_by_task
 from ...results.trials.summaries import direction, find_primary_metric
 from ...results.trials.variants import Variant, flatten_parameters, name_task, name_variants
+from ..figure import Figure
 from ..style import line_style, marker, plain_text, wrap_text
 from .axes import clip_to_unit_interval
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.axis import Axis
-    from matplotlib.figure import Figure
 
 
 _GREY = "#7F7F7F"
@@ -76,8 +76,6 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     Raises:
         NotLogged: No metric has a known direction.
     """
-    from ..figure import Figure as StyledFigure
-
     panels = _collect_panels(opened)
     if not panels:
         raise NotLogged(
@@ -101,7 +99,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     lines = -(-len(names) // legend_columns) * max((name.count("\n") + 1 for name in names), default=1)
     size = size[0], size[1] + _LINE_HEIGHT * max(0, lines - 2)
 
-    figure: Figure = inside or StyledFigure(figsize=size, layout="constrained")
+    figure: Figure = inside or Figure(figsize=size, layout="constrained")
     axes = figure.subplots(rows, columns, squeeze=False).flatten()
     for axis, (title, metric, cost, points) in zip(axes, panels, strict=False):
         costs = _draw_panel(axis, points, methods)

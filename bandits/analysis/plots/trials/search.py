@@ -12,12 +12,12 @@ import pyarrow.compute as pc
 from ....errors import NotLogged
 from ...results.trial_log import NeuralLog
 from ...results.trials.search import RankedTrial, larger_is_better, rank_trials
+from ..figure import Figure
 from ..style import plain_text, wrap_text
 from .axes import clip_to_unit_interval
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
 
 _STYLES: dict[str, dict[str, Any]] = {
     "best": {"color": "#D55E00", "marker": "*", "markersize": 12, "linewidth": 2.2, "zorder": 4},
@@ -34,8 +34,6 @@ def draw_curves(log: NeuralLog) -> Figure:
     Raises:
         NotLogged: The metric was logged at one step only.
     """
-    from ..figure import Figure as StyledFigure
-
     metric = log.search["metric"]
     curves = []
     for trial in _list_drawable_trials(log):
@@ -47,7 +45,7 @@ def draw_curves(log: NeuralLog) -> Figure:
     if all(len(means) < 2 for _, means in curves):
         raise NotLogged(f"{metric} was logged at one step only: there is no curve to draw")
 
-    figure = StyledFigure(figsize=(8.7, 3.8), layout="constrained")
+    figure = Figure(figsize=(8.7, 3.8), layout="constrained")
     axis = figure.subplots()
     for rung in log.search.get("rungs", ()):
         axis.axvline(rung, color="black", linewidth=0.6, linestyle=":", label="rung")
@@ -64,8 +62,6 @@ def draw_settings(log: NeuralLog) -> Figure:
     Raises:
         NotLogged: No trial has a value.
     """
-    from ..figure import Figure as StyledFigure
-
     trials = _list_drawable_trials(log)
     names = list(dict.fromkeys(name for trial in trials for name in trial.settings))
     if not names:
@@ -73,7 +69,7 @@ def draw_settings(log: NeuralLog) -> Figure:
 
     columns = min(len(names), _MAX_COLUMNS)
     rows = math.ceil(len(names) / columns)
-    figure = StyledFigure(figsize=(8.7, 2.8 * rows + 0.5), layout="constrained")
+    figure = Figure(figsize=(8.7, 2.8 * rows + 0.5), layout="constrained")
     axes = figure.subplots(rows, columns, sharey=True, squeeze=False).flatten()
     for axis, name in zip(axes, names, strict=False):
         with_setting = [trial for trial in trials if name in trial.settings]

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import get_shown_name, group_by_task
 from ...results.trials.summaries import direction
+from ..figure import Figure
 from ..style import line_style, marker, plain_text
-
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
 
 
 def find_trade_off_metrics(log: NeuralLog) -> list[str]:
@@ -34,11 +32,9 @@ def draw_trade_off(log: NeuralLog, subfigure: Any = None) -> Figure:
         log: Log of the run.
         subfigure: A subfigure to draw in; by default a new figure.
     """
-    from ..figure import Figure as StyledFigure
-
     metrics = find_trade_off_metrics(log)
     variants = log.variants()
-    figure: Figure = subfigure or StyledFigure(figsize=(7.4, 3.8), layout="constrained")
+    figure: Figure = subfigure or Figure(figsize=(7.4, 3.8), layout="constrained")
     axis = figure.subplots()
     for i, variant in enumerate(variants):
         if not set(metrics) <= set(log.metrics(variant.first)):
