@@ -110,16 +110,11 @@ def save_kinds(
         raise BadParameter(f"cannot write {len(names)} figures to the single file {out}: give --out a folder")
 
     options = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
+    accepting_kinds = {choice: set(names) & set(list_kinds_accepting(choice)) for choice in options}
     saved = []
     omissions = []
     for name in names:
-        inapplicable = [
-            choice
-            for choice in options
-            if len(names) > 1
-            and name not in list_kinds_accepting(choice)
-            and set(names) & {*list_kinds_accepting(choice)}
-        ]
+        inapplicable = [choice for choice, accepting in accepting_kinds.items() if accepting and name not in accepting]
         kind_options = {choice: value for choice, value in options.items() if choice not in inapplicable}
         try:
             saved.append(_draw_and_save(opened, place, name, out, style, width, kind_options))
