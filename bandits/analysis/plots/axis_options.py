@@ -85,12 +85,8 @@ def _are_limits(ends: object) -> bool:
     return len(numbers) < 2 or bool(numbers[0] < numbers[1])
 
 
-def _get_axis(panel: Axes, name: str) -> Any:
-    return panel.xaxis if name == "x" else panel.yaxis
-
-
 def _set_limits(panel: Axes, name: str, ends: Limits) -> None:
-    axis = _get_axis(panel, name)
+    axis = getattr(panel, f"{name}axis")
     view = sorted(axis.get_view_interval())
     if name == "x" and axis.get_scale() == "log" and ends[1] is not None:
         view[0] = min(view[0], axis.get_minpos())  # a user who cuts off the end wants to see the first rounds
@@ -110,7 +106,7 @@ def _set_limits(panel: Axes, name: str, ends: Limits) -> None:
 
 def _share_axis(panels: Sequence[Any], name: str) -> None:
     """Give all panels the smallest axis range that contains the range of every panel."""
-    axes = [_get_axis(panel, name) for panel in panels]
+    axes = [getattr(panel, f"{name}axis") for panel in panels]
     if len({axis.get_scale() for axis in axes}) > 1:
         raise BadParameter(f"cannot share the {name} axis: it is logarithmic in some panels only. Choose --log-axes")
     ends = [float(end) for axis in axes for end in axis.get_view_interval()]
@@ -120,7 +116,7 @@ def _share_axis(panels: Sequence[Any], name: str) -> None:
 
 def _hide_inner_labels(panels: Sequence[Any], name: str) -> None:
     """Keep the label and numbers of a shared axis at the edge of the figure, if all panels have the same."""
-    axes = [_get_axis(panel, name) for panel in panels]
+    axes = [getattr(panel, f"{name}axis") for panel in panels]
     texts = {(axis.get_label_text(), *(tick.get_text() for tick in axis.get_ticklabels())) for axis in axes}
     if len(texts) > 1:
         return

@@ -69,6 +69,11 @@ def limit_height(
         panel.set_label("; ".join(notes))  # for the caption
 
 
+def needs_log_scale(values: FloatArray, min_ratio: float) -> bool:
+    """Return whether the values are positive, and the largest is at least ``min_ratio`` times the smallest."""
+    return bool(values.size and values.min() > 0 and values.max() >= min_ratio * values.min())
+
+
 def set_log_height(panel: Axes) -> None:
     """Make the y axis logarithmic. A band that reaches below zero ends at the frame, and a line has a gap there."""
     panel.set_yscale("log", nonpositive="clip")

@@ -15,6 +15,7 @@ from ...results.cells import CellInfo, expand_instances
 from ...results.grouping import group_by
 from ...results.instances import MIN_FAMILY_DRAWS
 from ...results.log import Log
+from ..heights import needs_log_scale
 from ..panels import Grid, format_log_ticks, format_round, require_replications, resolve_log_axes, set_symlog_scale
 from ..style import get_style, line_style, marker, plain_text
 from ..theory import bound_line, is_stationary, mark_conjecture
@@ -61,7 +62,7 @@ def draw_constant(
     require_replications(any(xy.size for xy in points.values()))
     groups = group_by((cell for cell in cells if points[cell.key].size), lambda cell: panel_names[cell.key])
     all_points = np.concatenate(list(points.values()), axis=1)
-    default_log_axes = "xy" if _needs_log_scale(all_points) else ""
+    default_log_axes = "xy" if needs_log_scale(all_points[all_points > 0], LOG_SCALE_RATIO) else ""
     log_x, log_y = resolve_log_axes(log, default_log_axes)
 
     bound_label = mark_conjecture(DIAGONAL, cells)
@@ -114,11 +115,6 @@ def _compute_points(run_log: Log, cell: CellInfo, at: int | None) -> FloatArray:
         raise NotLogged("a summarised log has no single instances: run with --log full")
     constants = run_log.own_constants(cell, numbers)
     return np.stack([constants, regret])[:, np.isfinite(constants)]
-
-
-def _needs_log_scale(points: FloatArray) -> bool:
-    positive = points[points > 0]
-    return bool(positive.size and positive.max() >= LOG_SCALE_RATIO * positive.min())
 
 
 def _draw_panel(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -12,13 +11,13 @@ from ....errors import BadParameter, NotLogged, RunFolderError
 from ...results.cells import CellInfo, group_by_environment, name_quantities
 from ...results.goals import choose_criterion
 from ...results.identification import choose_ranking
-from ...results.log import Band, Log, band_of
+from ...results.log import Band, Log
 from ...results.partial_means import find_partial_means
 from ...results.selection import choose
 from ...results.tables import environment_notes
 from ...statistics.crossed import Margins
 from ...statistics.significance import gaps
-from ..bands import SPREAD_BANDS, check_band, draw_bands, format_band_title
+from ..bands import SPREAD_BANDS, check_band, draw_bands, format_band_title, summarise_values
 from ..caveats import select_drawable
 from ..heights import limit_height
 from ..panels import Grid, resolve_log_axes, set_time_axis, skip_flat_start
@@ -155,14 +154,10 @@ def _compute_difference_band(run_log: Log, cell: CellInfo, reference_cell: CellI
     pair = Margins.stack([sides[0].apply(lambda curves: curves[:, m]), sides[1].apply(lambda curves: curves[:, k])])
 
     differences = pair.apply(lambda curves: gaps(curves[..., 0], curves[..., 1]))
-    interval_kind = "t" if kind == "none" else kind
-    band = band_of(t, differences, interval_kind)  # type: ignore[arg-type]  # a kind with an interval
     n_replications = len(differences)
     if one_log:  # the rows of `differences` are pseudo-values, not replications
         n_replications = min(len(run_log.values(side, column, side.horizon)[0]) for side in (cell, reference_cell))
-    if kind == "none":
-        band = replace(band, low=np.full(t.size, np.nan), high=np.full(t.size, np.nan))
-    return replace(band, replications=n_replications * cell.block)
+    return Band(t, *summarise_values(differences, kind), "t", 0.95, n_replications * cell.block)
 
 
 def _draw_panel(

@@ -48,7 +48,7 @@ def draw_learners(
 
     selection = opened.select(agents, environments)
     cells = _select_per_learner_cells(selection, "learners")
-    values = {cell.key: _read_learner_regret(selection, cell, at) for cell in cells}
+    values = {cell.key: _read_learner_regret(selection, cell, at or cell.horizon) for cell in cells}
     replications = max(map(len, values.values()))
     require_replications(replications)
 
@@ -90,7 +90,7 @@ def draw_learner_curves(
     log_t, log_y = resolve_log_axes(log, "")
     selection = opened.select(agents, environments)
     cells = _select_per_learner_cells(selection, "learner_curves")
-    regret = {cell.key: _read_learner_curves(selection, cell) for cell in cells}
+    regret = {cell.key: _read_learner_regret(selection, cell) for cell in cells}
     cells = [cell for cell in cells if len(regret[cell.key])]
     require_replications(cells)
 
@@ -131,10 +131,12 @@ def _select_per_learner_cells(selection: Log, kind: str) -> list[CellInfo]:
     return cells
 
 
-def _read_learner_curves(selection: Log, cell: CellInfo) -> FloatArray:
-    """Return the regret of a cell at all checkpoints, (R, C, N)."""
-    rows = selection.select([cell.agent], [cell.environment]).to_pandas(columns=["regret"])
+def _read_learner_regret(selection: Log, cell: CellInfo, at: int | None = None) -> FloatArray:
+    """Return the regret of a cell at all checkpoints, (R, C, N), or at one round, (R, N)."""
+    rows = selection.select([cell.agent], [cell.environment]).to_pandas(at=at, columns=["regret"])
     regret = np.asarray(rows["regret"][rows["cell"] == cell.key], dtype=np.float64)
+    if at is not None:
+        return regret.reshape(-1, cell.learners)
     return regret.reshape(-1, cell.checkpoints.size, cell.learners)
 
 
@@ -145,12 +147,6 @@ def _draw_curves(panel: Axes, cell: CellInfo, regret: FloatArray) -> None:
         if learner not in malicious:
             options = line_style(bandit) | {"linewidth": 0.9, "alpha": 0.8}
             panel.plot(cell.checkpoints, regret[:, learner], label=f"bandit {bandit}", **options)
-
-
-def _read_learner_regret(selection: Log, cell: CellInfo, at: int | None) -> FloatArray:
-    """Return the regret of a cell at the round, (R, N)."""
-    rows = selection.select([cell.agent], [cell.environment]).to_pandas(at=at or cell.horizon, columns=["regret"])
-    return np.asarray(rows["regret"][rows["cell"] == cell.key], dtype=np.float64).reshape(-1, cell.learners)
 
 
 def _set_learner_axis(panel: Axes, cell: CellInfo) -> FloatArray:
