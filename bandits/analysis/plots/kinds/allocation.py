@@ -142,15 +142,6 @@ def _label_arm(cell: CellInfo, arm: int) -> str:
     return plain_text(textwrap.fill(names[arm], _NAME_WIDTH, max_lines=3, placeholder="..."))
 
 
-def explain_missing_allocation(cell: CellInfo) -> str:
-    """Return the reason why an environment has no allocation to compare with."""
-    if cell.bound is None:
-        return "no bound is known"
-    if cell.bound.allocation is None:
-        return "the plays that its bound asks for are not known, or were not stored by an older version"
-    return "every arm is optimal"
-
-
 def _draw_panel(
     panel: Axes,
     groups: list[_Group],

@@ -22,7 +22,7 @@ from ...results.log import Log
 from ..panels import Grid, format_omissions, format_round, require_replications
 from ..style import bar_style, get_style, plain_text
 from ..theory import mark_conjecture
-from .allocation import BOUND_LABEL, explain_missing_allocation
+from .allocation import BOUND_LABEL
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -33,6 +33,7 @@ _MAX_NAMES = 7  # named nodes per panel, in addition to the best arm
 _LARGEST_AREA = 900.0  # square points
 _PANEL_SIZE = (5.2, 4.4)  # inches
 _BEST_ARM_LABEL = "best arm"
+_NO_ALLOCATION = "the plays that its bound asks for are not known, or were not stored by an older version"
 
 
 @dataclass(frozen=True)
@@ -82,8 +83,11 @@ def draw_graph(
     panels: dict[str, tuple[_Drawing, FloatArray, float, Any]] = {}
     for environment, cells in group_by_environment(selection.cells).items():
         first = cells[0]
-        if first.bound is None or first.bound.allocation is None:
-            missing[environment] = explain_missing_allocation(first)
+        if first.bound is None:
+            missing[environment] = "no bound is known"
+            continue
+        if first.bound.allocation is None:
+            missing[environment] = _NO_ALLOCATION
             continue
         if (graph := _rebuild_feedback_graph(first)) is None:
             missing[environment] = "it has no feedback graph, or is not registered here"
