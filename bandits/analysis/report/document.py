@@ -78,7 +78,6 @@ def header(facts: RecordLike, outcome: str, size: str, *more: Html) -> Html:
         more: Further HTML for the end of the header.
     """
     record = RunRecord.of(facts)
-    status = html("<b>{status}</b>", status=record.status)
     circumstances = ""
     if record.wall_s:
         circumstances += f" in {number(record.wall_s, 3)} s"
@@ -90,14 +89,14 @@ def header(facts: RecordLike, outcome: str, size: str, *more: Html) -> Html:
         winner = Html()
 
     return html(
-        "<header><h1>{name}</h1>{winner}<p>{summary}</p><p>{size}, seed {seed}; status: {status}{circumstances}, "
-        '{started}. <a href="#again">How to run it again</a></p>{more}</header>',
+        "<header><h1>{name}</h1>{winner}<p>{summary}</p><p>{size}, seed {seed}; status: <b>{status}</b>"
+        '{circumstances}, {started}. <a href="#again">How to run it again</a></p>{more}</header>',
         name=record.name,
         winner=winner,
         summary=record.summary,
         size=size,
         seed=record.seed,
-        status=status,
+        status=record.status,
         circumstances=circumstances,
         started=record.started or "",
         more=join_html(more),

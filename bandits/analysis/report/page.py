@@ -283,8 +283,6 @@ def _render_sequential_test(log: Log) -> list[Html]:
     if verdicts is None:
         return []
 
-    lines = [
-        f"{environment}: {line}" for environment, line in zip(verdicts["environment"], verdicts["line"], strict=True)
-    ]
+    lines = [f"{row.environment}: {row.line}" for row in verdicts.itertuples()]
     caution = sequential_note(verdicts["alpha"].iloc[0], int(verdicts["replications"].min()))
     return [section("Sequential test", html("<p>{caution}</p>", caution=caution), as_list(lines))]
