@@ -16,15 +16,15 @@ from ..runs import Run
 from ..runs.result_files import expand_paths
 from ..shell import shell_quote
 from ..simulation.cell import LeftOut, format_skipped_pairs
-from ..text.terminal import print_json, remark, say
+from ..text.tables import print_parts
+from ..text.terminal import print_json, print_remarks, remark, say
 from .options import Display
 
 
 def print_left_out(finished: Run) -> None:
     """Explain why requested agents are missing from the table. Call this if no progress display has done so."""
     skipped_pairs = RunFolder.open(finished.place).read_record().left_out
-    for line in format_skipped_pairs([LeftOut(**pair) for pair in skipped_pairs]):
-        remark(line)
+    print_remarks(format_skipped_pairs([LeftOut(**pair) for pair in skipped_pairs]))
 
 
 def conclude_run(
@@ -61,8 +61,7 @@ def conclude_run(
     if not (finished.interrupted or display.as_json):  # first, so that a figure that fails cannot hide the tables
         _print_results(finished, is_search=is_search)
     elif not finished.interrupted:
-        for line in (*read_warnings(finished.place), *list_caveats(RunFolder(finished.place))):
-            remark(line)
+        print_remarks([*read_warnings(finished.place), *list_caveats(RunFolder(finished.place))])
 
     report = None
     if display.report and not finished.interrupted:
@@ -91,8 +90,7 @@ def conclude_run(
             say(f"report  {report}")
 
     if not finished.interrupted:
-        for line in list_outdated_figures(finished.place):
-            remark(line)
+        print_remarks(list_outdated_figures(finished.place))
     if finished.failures:
         _print_failures(finished, remedy, is_search=is_search)
     if finished.interrupted and finished.lost is None:
@@ -107,8 +105,7 @@ def _print_results(run: Run, *, is_search: bool) -> None:
         _print_search(run.place)
     else:
         _print_tables(run.place)
-    for line in (*read_warnings(run.place), *list_caveats(RunFolder(run.place))):
-        say(line)
+    print_parts([*read_warnings(run.place), *list_caveats(RunFolder(run.place))])
     say(f"run     {run.place}  ({run.wall_s:.1f} s)")
     if not is_search:
         say(f"log     {run.place}/log/  (Parquet)")
@@ -140,8 +137,7 @@ def _print_tables(path: str) -> None:
         print_verdicts(verdicts)
     if not isinstance(log, Log) and has_column_per_task(log):
         with suppress(NotLogged):  # nothing is finished
-            for line in ("", *str(replace(log.table(), warnings=())).splitlines(), ""):
-                say(line)
+            print_parts(["", *str(replace(log.table(), warnings=())).splitlines(), ""])
 
 
 def _print_failures(run: Run, remedy: str, *, is_search: bool) -> None:

@@ -13,6 +13,7 @@ from typer import Argument, Option
 from ..errors import BackendLost, BadParameter, BanditsError, did_you_mean
 from ..shell import shell_quote
 from ..text.labels import split_names
+from ..text.tables import print_parts
 from ..text.terminal import print_json, remark, say
 from .options import BatchSize, Display, Execution, NewRun, Plugins, TrialChanges, path
 
@@ -358,8 +359,7 @@ def _print_result(result: SearchResult, folder: str) -> None:
     import pandas as pd
 
     summary = str(result).split("\n") if result.n_items else [str(result)]
-    for line in summary:
-        say(line)
+    print_parts(summary)
     if result.best is None:
         raise BanditsError("no try has worked")
 
@@ -368,14 +368,12 @@ def _print_result(result: SearchResult, folder: str) -> None:
     table = pd.DataFrame([candidate.settings | {"value": candidate.value} for candidate in top])
     if any(candidate.n > 1 for candidate in top):
         table.insert(len(table.columns), "tries", [candidate.n for candidate in top], allow_duplicates=True)
-    for line in table.to_string(index=False).splitlines():
-        say(line)
+    print_parts(table.to_string(index=False).splitlines())
     _print_folder(result.tries, folder)
 
 
 def _print_front(result: ParetoResult, folder: str) -> None:
-    for line in str(result).split("\n"):
-        say(line)
+    print_parts(str(result).split("\n"))
     if not result.front:
         raise BanditsError("no try has worked")
     _print_folder(result.tries, folder)

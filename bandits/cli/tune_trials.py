@@ -21,7 +21,7 @@ from ..neural.experiment import NeuralExperiment
 from ..scheduler.settings import Settings
 from ..shell import shell_quote
 from ..simulation.specs import Spec, agent
-from ..text.terminal import remark
+from ..text.terminal import print_remarks
 from .experiments import apply_changes
 from .options import Changes, Display, Execution, TrialChanges
 from .run_end import conclude_run
@@ -57,8 +57,7 @@ def tune_experiment(
         space = {}
 
     declaration, remarks = apply_changes(experiment, Changes(**vars(changes)), settings)
-    for line in remarks:
-        remark(line)
+    print_remarks(remarks)
     progress = partial(display.progress, declaration)
     result = tune(declaration, metrics, budget, optimiser, out, settings, progress, batch, space=space)
     _conclude_search(result, display)

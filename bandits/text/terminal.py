@@ -9,6 +9,7 @@ from __future__ import annotations
 import io
 import json
 import sys
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import IO, TYPE_CHECKING
 
@@ -27,6 +28,12 @@ def say(text: object, stream: IO[str] | None = None) -> None:
 def remark(text: object) -> None:
     """Print one line on stderr: an error, a warning or a note."""
     say(text, sys.stderr)
+
+
+def print_remarks(lines: Iterable[str]) -> None:
+    """Print each line on stderr, as `remark` does."""
+    for line in lines:
+        remark(line)
 
 
 def print_raw(text: str) -> None:
