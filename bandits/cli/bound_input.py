@@ -54,32 +54,28 @@ def read_instance(
         BadParameter: An option cannot be read, or the names in two files overlap in part.
     """
     with share_tables([means, sigma, *filter(None, facts.values())]):
-        return _read_options(means, sigma, graph, graph_options, facts)
+        inputs: dict[str, Any] = {}
+        if graph is not None:
+            arm_means, noise, labels = _read_graph_instance(graph, means, sigma, graph_options)
+        elif graph_options:
+            raise BadParameter(f"--{next(iter(graph_options)).replace('_', '-')} works only with --graph")
+        else:
+            arm_means, labels = _read_means(means)
+            inputs["--sigma"] = _read_noise(sigma, len(arm_means))
 
+        options = {
+            name: "--tree" if name == "unimodal" else f"--{name}" for name, text in facts.items() if text is not None
+        }
+        inputs |= {
+            option: _read_fact(name, option, facts[name] or "", len(arm_means)) for name, option in options.items()
+        }
+        axes = {"--sigma": "arm | arm arm"} | {option: FACT_AXES[name] for name, option in options.items()}
+        aligned, record = align(inputs, axes, {ARM: labels})
 
-def _read_options(
-    means: str, sigma: str, graph: str | None, graph_options: Mapping[str, Any], facts: Mapping[str, str | None]
-) -> Instance:
-    inputs: dict[str, Any] = {}
-    if graph is not None:
-        arm_means, noise, labels = _read_graph_instance(graph, means, sigma, graph_options)
-    elif graph_options:
-        raise BadParameter(f"--{next(iter(graph_options)).replace('_', '-')} works only with --graph")
-    else:
-        arm_means, labels = _read_means(means)
-        inputs["--sigma"] = _read_noise(sigma, len(arm_means))
-
-    options = {
-        name: "--tree" if name == "unimodal" else f"--{name}" for name, text in facts.items() if text is not None
-    }
-    inputs |= {option: _read_fact(name, option, facts[name] or "", len(arm_means)) for name, option in options.items()}
-    axes = {"--sigma": "arm | arm arm"} | {option: FACT_AXES[name] for name, option in options.items()}
-    aligned, record = align(inputs, axes, {ARM: labels})
-
-    if graph is None:
-        noise = complete_noise(aligned["--sigma"], len(arm_means))
-    names = to_names(labels or ()) or to_names(get_arm_labels(record) or ())
-    return Instance(arm_means, noise, {name: aligned[option] for name, option in options.items()}, names)
+        if graph is None:
+            noise = complete_noise(aligned["--sigma"], len(arm_means))
+        names = to_names(labels or ()) or to_names(get_arm_labels(record) or ())
+        return Instance(arm_means, noise, {name: aligned[option] for name, option in options.items()}, names)
 
 
 def _read_graph_instance(
