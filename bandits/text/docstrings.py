@@ -35,12 +35,7 @@ def list_keyword_parameters(function: Callable[..., Any]) -> list[inspect.Parame
 def _read_descriptions(cls: type) -> dict[str, str]:
     """Return the entries under "Args" in a class's docstring, by the name of their parameter."""
     _, entries, _ = _split_docstring(cls)
-    descriptions = {}
-    for entry in re.split(_BEFORE_ENTRY, entries):
-        if entry:
-            name, _, _ = entry.partition(":")
-            descriptions[name.strip()] = entry
-    return descriptions
+    return {entry.partition(":")[0].strip(): entry for entry in re.split(_BEFORE_ENTRY, entries) if entry}
 
 
 def _split_docstring(cls: type) -> tuple[str, str, str]:
