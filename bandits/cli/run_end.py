@@ -105,7 +105,8 @@ def _print_results(run: Run, *, is_search: bool) -> None:
         _print_search(run.place)
     else:
         _print_tables(run.place)
-    print_parts([*read_warnings(run.place), *list_caveats(RunFolder(run.place))])
+    for line in (*read_warnings(run.place), *list_caveats(RunFolder(run.place))):
+        say(line)
     say(f"run     {run.place}  ({run.wall_s:.1f} s)")
     if not is_search:
         say(f"log     {run.place}/log/  (Parquet)")
