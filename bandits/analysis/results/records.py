@@ -283,10 +283,7 @@ class Records:
         if facts.shares_noise or self.replays_log(facts, column):
             _, values = self.values(facts, column)
             interval = self.margins(facts, column).estimate_mean()
-            sd = np.full(facts.checkpoints.size, np.nan)
-            if len(values) > 1:
-                with np.errstate(invalid="ignore"):
-                    sd = values.std(axis=0, ddof=1)
+            sd = compute_sd(values)
             return Curve(facts.checkpoints, interval.mean, interval.high - interval.mean, sd, len(values))
 
         outline = self._read_outline(facts, column)

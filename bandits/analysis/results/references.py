@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...errors import UnknownName
-from ...registry import lookup
+from ...registry import find
 from .cells import CellInfo
 
 
@@ -23,9 +22,8 @@ def is_reference(cell: CellInfo) -> bool:
     """Return whether a cell's agent is an oracle, or a baseline that is told which learners share a bandit."""
     if cell.is_trial:
         return False
-    try:
-        entry = lookup("agent", cell.agent_name)
-    except UnknownName:  # from a plug-in that is not loaded
+    entry = find("agent", cell.agent_name)
+    if entry is None:  # from a plug-in that is not loaded
         return False
 
     abilities = entry.abilities

@@ -351,11 +351,7 @@ def pareto(
                 row |= {cost: cell.seconds, f"{cost}_low": NAN, f"{cost}_high": NAN}
                 continue
             values, interval = estimate_column(log, cell, cost, t, level)
-            row |= {
-                cost: float(interval.mean),
-                f"{cost}_low": float(interval.low),
-                f"{cost}_high": float(interval.high),
-            }
+            row |= _normalise_interval(interval, 1.0, cost)
             row["replications"] = cell.block * len(values)
         rows.append(row)
 

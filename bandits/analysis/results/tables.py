@@ -7,8 +7,7 @@ from collections.abc import Mapping, Sequence
 from math import isnan, nan
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from ...errors import UnknownName
-from ...registry import lookup
+from ...registry import find
 from ...text.html import Html, html, join_html
 from ...text.labels import add_prefix, round_labels, shorten_paths
 from ...text.numbers import interval, number
@@ -240,20 +239,20 @@ def note_zero_regret(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
 
 
 def _is_oracle(cell: CellInfo) -> bool:
-    try:
-        return lookup("agent", cell.agent_name).abilities.is_oracle
-    except UnknownName:  # from a plug-in that is not loaded
-        return False
+    entry = find("agent", cell.agent_name)  # None if the agent's plug-in is not loaded
+    return entry is not None and entry.abilities.is_oracle
 
 
 def as_html(table: TextTable) -> Html:
     """Render a text table as HTML without a style, for notebooks."""
+    return html("<p><b>{title}</b></p>{table}", title=table.title, table=format_html_table(table.columns, table.rows))
+
+
+def format_html_table(heads: Sequence[str], body: Sequence[Sequence[str]]) -> Html:
+    """Format column headings and rows as an HTML table."""
+    rows = [join_html(html("<td>{cell}</td>", cell=cell) for cell in row) for row in body]
     return html(
-        "<p><b>{title}</b></p><table><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table>",
-        title=table.title,
-        heads=join_html(html("<th>{head}</th>", head=head) for head in table.columns),
-        rows=join_html(
-            html("<tr>{cells}</tr>", cells=join_html(html("<td>{cell}</td>", cell=cell) for cell in row))
-            for row in table.rows
-        ),
+        "<table><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table>",
+        heads=join_html(html("<th>{head}</th>", head=head) for head in heads),
+        rows=join_html(html("<tr>{cells}</tr>", cells=cells) for cells in rows),
     )

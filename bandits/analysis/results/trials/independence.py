@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
-import pyarrow.compute as pc
 
 from ....io.store.run_folder import RunFolder
 from ....registry import find
@@ -107,10 +106,9 @@ def _find_shared_seeds(parts: Sequence[Mapping[str, Any]]) -> Iterator[str]:
 
 def _read_curves(log: TrialRecords, trial: TrialFacts) -> dict[str, dict[int, bytes]]:
     """Return the values of all steps, by metric and replication. Counts, and metrics that are never finite, are out."""
-    rows = log.rows(trial)  # sorted by replication and step
     curves = {}
     for metric in log.metrics(trial):
-        selected = rows.filter(pc.equal(rows["metric"], metric))
+        selected = log._filter_rows(trial, metric)  # sorted by replication and step
         values = selected["value"].to_numpy()
         if metric not in trial.counts and np.isfinite(values).any():
             replications, starts = np.unique(selected["replication"].to_numpy(), return_index=True)
