@@ -328,13 +328,10 @@ def gains_over(pairs: Sequence[Comparison], reference: str) -> dict[str, Gain]:
     """Return each agent's gain over the reference."""
     gains = {}
     for pair in pairs:
-        agent = pair.other if pair.agent == reference else pair.agent
-        mean = pair.gain
-        low = pair.low
-        high = pair.high
         if pair.agent == reference:
-            mean, low, high = -mean, -high, -low
-        gains[agent] = Gain(mean, low, high, pair.p_holm, pair.separated)
+            gains[pair.other] = Gain(-pair.gain, -pair.high, -pair.low, pair.p_holm, pair.separated)
+        else:
+            gains[pair.agent] = Gain(pair.gain, pair.low, pair.high, pair.p_holm, pair.separated)
     return gains
 
 

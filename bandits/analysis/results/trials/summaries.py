@@ -13,6 +13,7 @@ from ....errors import BadParameter, NotLogged, did_you_mean
 from ....text.comparisons import describe_failure
 from ...statistics.comparison import LARGER_IS_BETTER, Comparison, compare_samples
 from ...statistics.intervals import Method
+from ..grouping import group_by
 from .data_names import SUBSET_MARK
 from .records import TrialRecords
 from .variants import Variant, find_references, flatten_parameters
@@ -144,18 +145,15 @@ def comparisons(
         raise BadParameter(f"'{metric}' measures work, so it is not compared: 'bandits show' prints it")
 
     references = find_references(variants, against)
+    tasks = group_by(range(len(variants)), lambda i: variants[i].first.asked).values()
     pairs: list[Comparison] = []
     if metric is None:
         metrics = [name for name in all_metrics if name not in cost_metrics]
     else:
         metrics = [metric]
     for metric_name in metrics:
-        for task in dict.fromkeys(variant.first.asked for variant in variants):
-            members = [
-                i
-                for i, variant in enumerate(variants)
-                if variant.first.asked == task and metric_name in variant_metrics[i]
-            ]
+        for task in tasks:
+            members = [i for i in task if metric_name in variant_metrics[i]]
             reference = next((variants[i].label for i in members if i in references), None)
             if len(members) > 1 and not (references and reference is None):
                 pairs += compare_variants(log, [variants[i] for i in members], metric_name, at, reference, alpha, level)
