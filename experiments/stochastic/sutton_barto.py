@@ -9,13 +9,12 @@ log is summarised to stay small; `--log full` keeps each replication.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from matplotlib.figure import Figure
 
     from bandits import Log

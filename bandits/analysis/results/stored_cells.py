@@ -21,50 +21,49 @@ CellTable: TypeAlias = "pa.Table | list[dict[str, Any]]"  # cells.parquet, or it
 
 def read_facts(table: CellTable, timing: Mapping[str, Any], run: str = "", streams: int = 0) -> list[CellInfo]:
     """Convert each row of cells.parquet to a `CellInfo`. ``timing`` and ``streams`` come from run.json."""
-    cells = []
-    for row in table if isinstance(table, list) else table.to_pylist():
-        cells.append(
-            CellInfo(
-                cell=row["cell"],
-                environment=row["environment"],
-                agent=row["agent"],
-                environment_name=row["environment_name"],
-                agent_name=row["agent_name"],
-                horizon=row["horizon"],
-                checkpoints=np.array(row["checkpoints"], dtype=np.int64),
-                replications=row["replications"],
-                bound=read_main_bound(row),
-                bound_status=read_bound_status(row),
-                seconds=seconds_each(timing, row["cell"]),
-                python_replications=timing.get(row["cell"], {}).get("python_replications"),
-                more_bounds=read_more_bounds(row),
-                n_learners=row.get("n_learners"),
-                learners=row.get("learners") or 1,
-                seed=row["seed"],
-                environment_parameters=read_key_parameters(row, "environment_"),
-                agent_parameters=read_key_parameters(row, "agent_"),
-                run=run,
-                streams=streams,
-                shares_outside_network=row.get("shares_outside_network"),  # older runs have no such column
-                fewest_samples=row.get("fewest_samples"),  # older runs also lack the columns from here on
-                regret_unknown=bool(row.get("regret_unknown")),
-                note=row.get("note"),
-                block=row.get("block") or 1,
-                upper_bound=row.get("upper_bound"),
-                upper_bound_status=read_upper_bound_status(row),
-                assignment=tuple(row.get("assignment") or ()),
-                metric=row.get("metric"),
-                uniform_regret=row.get("uniform_regret"),
-                n_arms=row.get("n_arms"),
-                arm_names=_read_arm_names(row),
-                n_features=_read_n_features(row),
-                assumptions=json.loads(row.get("assumptions") or "{}"),
-                warnings=row.get("warnings") or (),
-                fixed_budget=bool(row.get("fixed_budget")),
-                environment_versions=json.loads(row.get("environment_versions") or "{}"),
-                agent_versions=json.loads(row.get("agent_versions") or "{}"),
-            )
+    cells = [
+        CellInfo(
+            cell=row["cell"],
+            environment=row["environment"],
+            agent=row["agent"],
+            environment_name=row["environment_name"],
+            agent_name=row["agent_name"],
+            horizon=row["horizon"],
+            checkpoints=np.array(row["checkpoints"], dtype=np.int64),
+            replications=row["replications"],
+            bound=read_main_bound(row),
+            bound_status=read_bound_status(row),
+            seconds=seconds_each(timing, row["cell"]),
+            python_replications=timing.get(row["cell"], {}).get("python_replications"),
+            more_bounds=read_more_bounds(row),
+            n_learners=row.get("n_learners"),
+            learners=row.get("learners") or 1,
+            seed=row["seed"],
+            environment_parameters=read_key_parameters(row, "environment_"),
+            agent_parameters=read_key_parameters(row, "agent_"),
+            run=run,
+            streams=streams,
+            shares_outside_network=row.get("shares_outside_network"),  # older runs have no such column
+            fewest_samples=row.get("fewest_samples"),  # older runs also lack the columns from here on
+            regret_unknown=bool(row.get("regret_unknown")),
+            note=row.get("note"),
+            block=row.get("block") or 1,
+            upper_bound=row.get("upper_bound"),
+            upper_bound_status=read_upper_bound_status(row),
+            assignment=tuple(row.get("assignment") or ()),
+            metric=row.get("metric"),
+            uniform_regret=row.get("uniform_regret"),
+            n_arms=row.get("n_arms"),
+            arm_names=_read_arm_names(row),
+            n_features=_read_n_features(row),
+            assumptions=json.loads(row.get("assumptions") or "{}"),
+            warnings=row.get("warnings") or (),
+            fixed_budget=bool(row.get("fixed_budget")),
+            environment_versions=json.loads(row.get("environment_versions") or "{}"),
+            agent_versions=json.loads(row.get("agent_versions") or "{}"),
         )
+        for row in (table if isinstance(table, list) else table.to_pylist())
+    ]
 
     return _add_version_parameters(_add_version_parameters(cells, "agent"), "environment")
 

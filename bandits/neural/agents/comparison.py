@@ -154,11 +154,8 @@ def list_settings(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor]) -
 
 def _describe_attributes(modules: Sequence[nn.Module]) -> list[dict[str, object]]:
     """Return a fingerprint of the modules' ordinary attributes, to detect assignments, increments and appends."""
-    descriptions = []
-    for module in modules:
-        for part in module.modules():
-            descriptions.append({name: _describe(value) for name, value in vars(part).items()})
-    return descriptions
+    parts = [part for module in modules for part in module.modules()]
+    return [{name: _describe(value) for name, value in vars(part).items()} for part in parts]
 
 
 def _describe(value: Any) -> object:
