@@ -187,7 +187,8 @@ class Table:
     def warn_of_json(self, name: str) -> None:
         """Warn if most cells of a column are JSON objects or Python's dicts, which are read as texts."""
         texts = [cell.replace(" ", "") for cell in self.column(name).dropna()[:SAMPLE_CELLS] if isinstance(cell, str)]
-        objects = [text for text in texts if re.match(r"""\{\s*(["']).*\1:""", text)]
+        quotes = "\"'" if ".csv" in self.name.lower() else '"'  # a data frame's dicts become texts only on request
+        objects = [text for text in texts if re.match(rf"\{{\s*([{quotes}]).*\1:", text)]
         if 2 * len(objects) > len(texts) - texts.count("{}"):
             kind, parse = ("dicts", "ast.literal_eval") if objects[0][1] == "'" else ("JSON objects", "json.loads")
             warn_at_caller(

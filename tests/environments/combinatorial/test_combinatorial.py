@@ -144,5 +144,5 @@ def test_invalid_slate_parameters_are_rejected(name, parameters, message):
     ("name", "parameter"), [("assortment", "attraction"), ("ranking", "attraction"), ("channels", "means")]
 )
 def test_missing_instance_error_names_the_parameters(name, parameter):
-    with pytest.raises(BadParameter, match=rf"in one way: {parameter}=\[\.\.\.\], or prior= and n_arms=$"):
+    with pytest.raises(BadParameter, match=rf"in one way: {parameter}=\[\.\.\.\], or prior= and n_arms=\. For example"):
         environment(name).build(Streams(0, 2))

@@ -63,7 +63,6 @@ MISREAD = {
     "'outcome.clicked' is a feature": declare_outcomes,
     "'context' holds JSON objects": lambda: declare_table(context=OBJECTS),
     "'payload' holds JSON objects": lambda: declare_log(payload=[f'{{"id" : {i}}}' for i in range(N)]),
-    "'user' holds dicts": lambda: declare_table(user=[str({"level": i % 3}) for i in range(N)]),
     "'tenure' has empty cells": lambda: declare_table(tenure=SPANS),
     "'time' mixes UTC offsets": lambda: declare_log(time=TIMES),
     "'visit.time' mixes UTC offsets": lambda: declare_log(["visit"], visit=[{"time": time} for time in TIMES]),
@@ -140,6 +139,13 @@ def test_replay_and_simulator_of_a_log_share_one_warning():
         clicks(pd.concat([NESTED_LOG] * 5), reward="outcome.sold", agents=[agent("ucb1")], replications=2)
 
     assert len(caught) == 1
+
+
+def test_dicts_that_pandas_has_written_to_csv_give_a_warning(tmp_path):
+    TABLE.assign(user=[*map(json.loads, OBJECTS)]).to_csv(tmp_path / "users.csv", index=False)
+
+    with pytest.warns(UserWarning, match="'user' holds dicts .*ast.literal_eval"):
+        list_sources(environment("classification", data=tmp_path / "users.csv", label="plan"))
 
 
 @pytest.mark.parametrize("parse", [json.loads, ast.literal_eval])
