@@ -23,7 +23,6 @@ from .reward_model import cross_fit_rewards
 from .targets import Target, build_target
 
 
-@skip_repeated_warnings()
 def evaluate_policy(
     policy: Any,
     log: Any,
@@ -99,7 +98,7 @@ def evaluate_policy(
         parameters["changing_pool"] = True
     if contexts is None and has_events_for(policy, parameters["data"]):
         parameters["encoder"] = HASHING
-    with record_doubts() as warnings:
+    with skip_repeated_warnings(), record_doubts() as warnings:  # the log is read twice
         raw_log = read_log(parameters, numbered=isinstance(log, Spec))
         # The goal "max" leaves the rewards unchanged.
         adjusted_log = apply_design(raw_log, parameters, Reading(columns or {}, goal="max"))

@@ -129,9 +129,9 @@ class _Row(dict[str, Any]):
 
 def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
-    has_words = log.table is not None and log.table.schema.omits_zeros  # a word such as "shop.com" is no field
-    names = {name.partition(".")[0] for name in log.raw if isinstance(name, str) and "." in name and not has_words}
-    records = {name: gather_records(log.raw, name) for name in names - log.records.keys()} | dict(log.records)
+    nested = () if log.table is None else log.table.schema.nested
+    records = {name: gather_records(log.raw, name) for name in nested if name not in log.records} | dict(log.records)
+    records = {name: column for name, column in records.items() if len(column)}  # all fields may have a role
     rows = []
     for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows)):
         rows.append(_Row(cells, sparse, dict(list_fields({name: column[i] for name, column in records.items()}))))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import warnings
 
 import numpy as np
 import pandas as pd
@@ -24,15 +25,13 @@ def make_event(i):
 EVENTS = [*map(make_event, range(N))]
 
 
-@pytest.fixture(params=["frame", "parquet", "jsonl", "json", "csv"])
+@pytest.fixture(params=["frame", "parquet", "jsonl", "json"])
 def log(request, tmp_path):
     path = tmp_path / f"log.{request.param}"
     if request.param == "frame":
         return pd.DataFrame(EVENTS)
     if request.param == "parquet":
         pd.DataFrame(EVENTS).to_parquet(path)
-    elif request.param == "csv":
-        pd.json_normalize(EVENTS).to_csv(path, index=False)
     else:
         path.write_text(json.dumps(EVENTS) if request.param == "json" else "\n".join(map(json.dumps, EVENTS)))
     return path
@@ -75,6 +74,37 @@ def test_records_of_a_data_frame_keep_their_values():
     sources = [{"campaign": LONG_CODE}, {}, {"campaign": None}, "direct"] * (N // 4)
 
     assert [row["source"] for row in collect_rows(pd.DataFrame(EVENTS).assign(source=sources))] == sources
+
+
+@pytest.mark.parametrize("form", ["frame", "csv", "json", "jsonl"])
+def test_flat_column_with_a_dot_is_no_record(tmp_path, form):
+    log = pd.json_normalize(EVENTS)
+    log.to_csv(tmp_path / "csv", index=False)
+    log.to_json(tmp_path / "json", orient="records")
+    log.to_json(tmp_path / "jsonl", orient="records", lines=True)
+
+    row = collect_rows(log if form == "frame" else tmp_path / form)[1]
+
+    assert "user" not in row
+    assert row.get("user", row["user.level"]) == 1
+
+
+def test_record_with_nothing_but_the_reward_is_unknown():
+    log = pd.DataFrame(EVENTS).assign(outcome=[{"paid": i % 3 // 2} for i in range(N)])
+
+    with pytest.raises(BadParameter, match="only what was known before the choice"):
+        collect_rows(log)[0]["outcome"]
+
+
+def test_every_warning_of_a_rule_is_shown():
+    def choose(row):
+        warnings.warn(f"no tariff for level {row['user.level']}", stacklevel=1)
+        return "a"
+
+    with pytest.warns(UserWarning, match="no tariff") as caught:
+        evaluate_policy(choose, pd.DataFrame(EVENTS), reward="outcome.paid")
+
+    assert len(caught) == N
 
 
 def test_word_with_a_dot_is_no_record(tmp_path):

@@ -16,8 +16,8 @@ class _SeveralValues(ValueError):
     """A text goes on after its first value, as JSON lines do."""
 
 
-def read_json_table(content: bytes, *, verbatim: bool = False) -> tuple[pd.DataFrame, list[str]]:
-    """Read the table in a JSON file. Return the frame, and a remark if the file has further tables.
+def read_json_table(content: bytes, *, verbatim: bool = False) -> tuple[pd.DataFrame, set[str], list[str]]:
+    """Read the table in a JSON file. Return the frame, its flattened columns, and a remark on further tables.
 
     With ``verbatim``, numbers stay the texts that the file has.
 
@@ -33,7 +33,7 @@ def read_json_table(content: bytes, *, verbatim: bool = False) -> tuple[pd.DataF
     except _SeveralValues:
         if not verbatim:
             with suppress(ArrowInvalid):  # a column mixes words and numbers
-                return _read_json_lines(content), []
+                return *_read_json_lines(content), []
         lines = enumerate(content.splitlines(), start=1)
         data = [_parse_json(line, number, options) for number, line in lines if line.strip()]
 
@@ -48,12 +48,13 @@ def read_json_table(content: bytes, *, verbatim: bool = False) -> tuple[pd.DataF
 
     if not isinstance(data, list):
         try:
-            return pd.DataFrame(data), remarks
+            return pd.DataFrame(data), set(), remarks
         except ValueError:
             raise ValueError("it holds no list of records, and no columns of one length: write one of these") from None
     if not all(isinstance(record, dict) for record in data):
         raise ValueError('its list holds other things than records: write each row as {"name": value, ...}')
-    return pd.json_normalize(data), remarks
+    nested = {name for record in data for name, cell in record.items() if isinstance(cell, dict)}
+    return pd.json_normalize(data), nested, remarks
 
 
 def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
@@ -69,7 +70,7 @@ def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
         ) from None
 
 
-def _read_json_lines(content: bytes) -> pd.DataFrame:
+def _read_json_lines(content: bytes) -> tuple[pd.DataFrame, set[str]]:
     """Read JSON lines. Times stay text, because Arrow would convert them to UTC."""
     import pyarrow as pa
     from pyarrow.json import ParseOptions, read_json
@@ -86,4 +87,4 @@ def _read_json_lines(content: bytes) -> pd.DataFrame:
     schema = pa.schema(convert_fields(table.schema))
     if schema != table.schema:
         table = read_json(pa.BufferReader(content), parse_options=ParseOptions(explicit_schema=schema))
-    return table.flatten().to_pandas()
+    return table.flatten().to_pandas(), {field.name for field in schema if pa.types.is_struct(field.type)}
