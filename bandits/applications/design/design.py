@@ -148,8 +148,6 @@ def build_design(rows: Rows, sample: Sample, goal: Goal, *, stratify: bool = Tru
     period = find_period(rows, sample)
     period_column = period.column if period else None
     unit = find_unit(rows, sample, period_column)
-    if unit and unit.column and "unit" not in rows.reading.columns:
-        rows.table.warn_of_json(unit.column)
     if unit is None and period is not None and is_switchback(period, sample):
         unit = Unit(period.column, period.number, is_nested=True)
 

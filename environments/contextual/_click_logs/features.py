@@ -53,14 +53,12 @@ def select_features(
     takes_all = asks_for_all(log, requested)
     names = other_columns if requested is None or takes_all else log.find_features(requested)
     for name in names:
-        column = log.column(name)
-        log.warn_of_json(name)
         reason = explain_exclusion(log, name, reward, takes_all=takes_all) if requested is None or takes_all else None
         if reason is not None:
             left_out[name] = reason
             continue
 
-        numbers = encode_column(log, name, column)
+        numbers = encode_column(log, name, log.column(name))
         varying = {feature: [part for part in parts.values() if _varies(part)] for feature, parts in numbers.items()}
         varying = {feature: parts for feature, parts in varying.items() if parts}
         if not varying:
@@ -70,15 +68,21 @@ def select_features(
                 left_out[feature] = None
             else:
                 columns[feature] = parts
+
+    for name in names if requested is None or takes_all else ():
+        if name in columns or not columns:
+            log.warn_of_json(name)
     return columns, left_out
 
 
 def warn_of_outcomes(log: Table, used: Iterable[str], reward: str, requested: Iterable[str] | None) -> None:
     """Warn of each feature in the reward's record that is named like an outcome, unless the user has listed it."""
     record = log.find(reward).rpartition(".")[0]
+    listed = {*map(match_key, requested or ())} - {match_key(record)}
     for name in used:
-        is_outcome = name.startswith(f"{record}.") and to_snake_case(name.rpartition(".")[2]) in OUTCOME | PROPENSITY
-        if is_outcome and match_key(name) not in map(match_key, requested or ()):
+        parent, _, field = name.rpartition(".")
+        is_outcome = name.startswith(f"{record}.") and to_snake_case(field) in OUTCOME | PROPENSITY
+        if is_outcome and listed.isdisjoint([match_key(name), match_key(parent)]):
             warn_at_caller(
                 f"column '{name}' is a feature, but seems to be known only after the choice, like the reward "
                 f"'{reward}': list only the columns that were known before the choice in features"

@@ -27,6 +27,7 @@ TABLE = pd.DataFrame({"age": AGES, "plan": ["a", "b"] * (N // 2)})
 OUTCOMES = [{"sold": int(sold), "clicked": int(sold or i % 3 == 0)} for i, sold in enumerate(BOUGHT)]
 NESTED_LOG = LOG.drop(columns="reward").assign(outcome=OUTCOMES)
 OBJECTS = [json.dumps({"level": i % 3}) for i in range(N)]
+PAYLOADS = [f'{{"id" : {i}}}' for i in range(N)]
 SPANS = pd.Series(pd.to_timedelta(range(N), unit="D")).shift(1)
 CODES = [1_500_000_000_000_000_001 + i % 4 if i % 5 else None for i in range(N)]
 TIMES = [datetime(2025, 5, 1 + i % 9, 8 + i % 4, tzinfo=timezone(timedelta(hours=i % 3))) for i in range(N)]
@@ -62,7 +63,7 @@ def list_sources(spec):
 MISREAD = {
     "'outcome.clicked' is a feature": declare_outcomes,
     "'context' holds JSON objects": lambda: declare_table(context=OBJECTS),
-    "'payload' holds JSON objects": lambda: declare_log(payload=[f'{{"id" : {i}}}' for i in range(N)]),
+    "'payload' holds JSON objects": lambda: declare_log(payload=OBJECTS),
     "'tenure' has empty cells": lambda: declare_table(tenure=SPANS),
     "'time' mixes UTC offsets": lambda: declare_log(time=TIMES),
     "'visit.time' mixes UTC offsets": lambda: declare_log(["visit"], visit=[{"time": time} for time in TIMES]),
@@ -70,12 +71,18 @@ MISREAD = {
 }
 READ_RIGHTLY = {
     "listed outcome": lambda: declare_outcomes(features=["Outcome.Clicked"]),
+    "listed inner record": lambda: declare_outcomes(
+        LOG.assign(outcome=[{"sold": sold, "history": {"clicks": i % 4}} for i, sold in enumerate(BOUGHT)]),
+        features=["outcome.history"],
+    ),
     "outcome left out": lambda: declare_outcomes(features=["age"]),
     "outcome of another record": lambda: declare_outcomes(
         LOG.assign(outcome=[{"sold": sold} for sold in BOUGHT], last_visit=OUTCOMES[::-1])
     ),
     "JSON as categories": lambda: declare_table(["context"], context=OBJECTS),
     "unused JSON": lambda: declare_log(["age"], context=OBJECTS),
+    "JSON that is left out": lambda: declare_log(payload=PAYLOADS),
+    "listed JSON": lambda: declare_log(["age", "context"], context=OBJECTS),
     "sets in braces": lambda: declare_table(tags=["{}", "{a}", '{"a b"}'] * (N // 3)),
     "filled durations": lambda: declare_table(tenure=SPANS.fillna(SPANS.mean())),
     "unused durations": lambda: declare_table(features=["age"], tenure=SPANS),
@@ -115,15 +122,31 @@ def test_nested_outcome_gives_a_warning_unless_the_field_is_listed(encoder, feat
     assert len(caught) == 1
 
 
+def test_json_that_leaves_a_log_without_features_gives_a_warning():
+    with pytest.warns(UserWarning, match="'payload' holds JSON objects"):
+        evaluate_policy("a", LOG.drop(columns="age").assign(payload=PAYLOADS))
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
 @pytest.mark.parametrize("analyse", [abtest, lambda log: evaluate_policy("a", log, features=[])])
-def test_json_as_the_unit_of_a_design_gives_a_warning(analyse):
-    log = LOG.drop(columns="age").assign(context=[json.dumps({"id": i // 8}) for i in range(N)])
-    log["action"] = ["ab"[i // 8 % 2] for i in range(N)]
+def test_json_as_the_unit_of_a_design_gives_a_warning(analyse, is_nested):
+    rng = np.random.default_rng(1)
+    days = rng.integers(200, size=2000)
+    arms = days % 2 if is_nested else rng.integers(2, size=2000)
+    contexts = [json.dumps({"days": int(number)}) for number in days]
+    log = pd.DataFrame({"context": contexts, "variant": np.where(arms, "a", "b"), "propensity": 0.5})
 
     with pytest.warns(UserWarning, match="'context' holds JSON objects") as caught:
-        analyse(log.rename(columns={"action": "variant", "reward": "converted"}))
+        analyse(log.assign(converted=(rng.random(2000) < np.where(arms == (days > 100), 0.9, 0.1)).astype(int)))
 
     assert len(caught) == 1
+
+
+@pytest.mark.filterwarnings("error")
+def test_json_that_pairs_the_rows_gives_no_warning():
+    test = pd.DataFrame({"request": np.repeat(PAYLOADS[: N // 2], 2), "variant": TABLE["plan"], "converted": BOUGHT})
+
+    assert abtest(test).design["unit"] == "request"
 
 
 def test_evaluation_warns_once_and_keeps_the_warning_in_every_result():
