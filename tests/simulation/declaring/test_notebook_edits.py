@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import warnings
 from types import ModuleType
 
 import pytest
@@ -154,6 +155,7 @@ def test_declared_study_plays_the_edit_of_a_class_without_a_decorator(notebook, 
         "def pull(self): return 1\n    def feedback(self, arm, reward): pass",
         "def fit(self, optimiser): optimiser.step(); self.step = optimiser.count",
         "def __init__(self): self.clear()\n    def clear(self): self.step = 0",
+        "def __init__(self, low, high): self.span(high - low)\n    def span(self, width): self.step = width / 10",
     ],
 )
 def test_later_class_that_cannot_play_is_no_edit(notebook, body):
@@ -196,7 +198,7 @@ def test_edit_with_a_misspelt_method_ends_in_its_error(notebook):
 def test_class_under_another_registered_name_is_no_edit(notebook):
     declared = agent(notebook(FIXED.format(arm=0)).FixedArm)
     notebook('@register_agent("other")' + FIXED.format(arm=1))
-    with pytest.warns(UserWarning, match="'fixed_arm' plays the former definition.* registered as 'other'"):
+    with warnings.catch_warnings(action="error"):
         assert simulate_regrets([declared]) == [10]
 
 
