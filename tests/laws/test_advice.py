@@ -66,7 +66,6 @@ BREACHES = {
     rules.EQUAL_PLAYS: list_named(Change(), "federated ring"),
     rules.UNDIRECTED_GRAPH: [PROBE],
     rules.STRONG_OBSERVABILITY: [PROBE],
-    rules.COMPLETE_GRAPH: [PROBE],
     rules.UNIT_MEANS: list_named(OFFSET, "path"),
     rules.NO_OFFSET: list_treatments(OFFSET),
     rules.ONE_PAYING_ARM: [partial(environment, "linear", n_arms=4, n_features=3, shared=True, link="logistic")],

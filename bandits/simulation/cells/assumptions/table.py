@@ -187,7 +187,6 @@ TABLE = (
     Row(rules.UNDIRECTED_GRAPH, "ucb_max_n", "horizon_index"),
     Row(rules.STRONG_OBSERVABILITY, "pooled_thompson", "horizon_index"),
     Row(rules.STRONG_OBSERVABILITY, "exp3_set"),
-    Row(rules.COMPLETE_GRAPH, "greedy", "horizon_index"),
     # the level of the rewards
     Row(rules.UNIT_MEANS, "exp3_set exp3_g", "ucb_n"),
     Row(rules.NO_OFFSET, f"{_LINUCB} club sclub dis_linucb", _SMALL_RIDGE, _has_flat_prior),
