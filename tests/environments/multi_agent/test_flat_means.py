@@ -34,3 +34,16 @@ def test_constructor_of_a_subclass_gets_its_flat_means_as_given():
             super().__init__(streams, means=[means, means[::-1]], n_learners=2)
 
     assert environment(MirroredTeam, means=[0.9, 0.6]).build(Streams(0, 2)).means.tolist() == [[0.9, 0.6], [0.6, 0.9]]
+
+
+def test_resolve_of_a_subclass_gets_its_flat_means_as_given():
+    class MirroredByResolve(Collaborative):
+        @classmethod
+        def resolve(cls, parameters):
+            resolved = super().resolve(parameters)
+            means = resolved["means"]
+            return resolved | {"means": [means, means[::-1]]} if isinstance(means[0], float) else resolved
+
+    team = environment(MirroredByResolve, means=[0.9, 0.6], n_learners=2).build(Streams(0, 2))
+
+    assert team.means.tolist() == [[0.9, 0.6], [0.6, 0.9]]
