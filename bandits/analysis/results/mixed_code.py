@@ -43,8 +43,8 @@ def describe_mixed_code(log: Records | TrialRecords) -> list[str]:
                 continue
             if any(one["sources"] and one["sources"] == two["sources"] for one, two in pairs):
                 warn_at_caller(
-                    f"a global that {name} reads, such as the parsed options, differs between runs with the same "
-                    "source files. Check that the difference does not change the play, or pass the values as parameters"
+                    f"{name} or a global that it reads differs between {first} and a run with the same source files. "
+                    "Check that the difference does not change the play, or pass the values as parameters"
                 )
                 continue
             verb = "may have played" if None in verdicts else "have played"

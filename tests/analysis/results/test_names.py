@@ -230,7 +230,7 @@ def test_runs_that_differ_in_a_global_get_a_warning_but_no_caption(tmp_path):
         store(tmp_path / str(seed), [COINS.with_parameters(means=[0.5, seed])], ["ours"])
     log = load([tmp_path / "0", tmp_path / "1"])
     for write in (lambda: log.table().to_latex(), log.__str__, lambda: log.plot("distribution").get_label()):
-        with pytest.warns(UserWarning, match="a global that ours reads, .* differs"):
+        with pytest.warns(UserWarning, match="ours or a global that it reads differs between .*0 and"):
             assert not re.search("different code|a global that", write())
 
 
