@@ -11,7 +11,7 @@ from numpy.typing import ArrayLike
 from bandits.errors import warn_at_caller
 from bandits.io.tables.files import add_digest
 from bandits.protocol import Bound, FloatArray
-from bandits.simulation.declaring.spec.construction import given_values
+from bandits.simulation.declaring.spec.construction import given_names
 
 
 class BaseEnvironment:
@@ -38,8 +38,7 @@ class FromTable(BaseEnvironment):
 
 def warn_if_set(name: str, value: ArrayLike, default: float, condition: str, remedy: str) -> None:
     """Warn of a given parameter that has no effect. It is not refused, as other cells of a sweep may need it."""
-    # By identity, because a user's class around this one may have a parameter of its own with the same name.
-    if given_values.get({}).get(name) is value or not np.array_equal(value, default):
+    if name in given_names.get(()) or not np.array_equal(value, default):
         warn_at_caller(f"{name} has no effect {condition}: {remedy}, or leave out {name}")
 
 

@@ -149,6 +149,7 @@ def test_idle_parameter_gets_a_warning_that_both_remedies_end(name, given, idle,
         build(environment(name, **given))
         build(Spec.from_json("environment", environment(name, **given).as_json()))  # as `resume` does
         build(pickle.loads(pickle.dumps(environment(name, **given))))  # as a worker does
+        build(environment(name, **environment(name, **given).parameters))  # a copy
         build(environment(name, **given | remedy, **{idle: 3}))
 
 
@@ -167,19 +168,12 @@ class Forwarding(Piecewise):
         super().__init__(streams, means=[[0.3, 0.8]], starts=[1], sd=sd)
 
 
-class OwnNoise(Piecewise):
-    def __init__(self, streams, *, sd: float = 1.0):
-        super().__init__(streams, means=[[0.3, 0.8]], starts=[1])
-        self.own_sd = sd
-
-
-def test_users_class_gets_the_warning_only_for_a_given_value_that_it_passes_on():
+def test_users_class_gets_the_warning_only_for_a_changed_value():
     with pytest.warns(UserWarning, match="^sd has no effect"):
-        build(environment(Forwarding, sd=1))
+        build(environment(Forwarding, sd=2))
 
     with warnings.catch_warnings(action="error"):
-        build(environment(Forwarding))
-        build(environment(OwnNoise, sd=1.0))
+        build(environment(Forwarding, sd=1.0))
 
 
 @pytest.mark.parametrize("weight", [1, 3])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -133,8 +132,7 @@ def draw_graph(
 def _rebuild_feedback_graph(cell: CellInfo) -> FeedbackGraph | None:
     """Rebuild a cell's environment from the stored parameters, and return the feedback graph."""
     try:
-        with warnings.catch_warnings(action="ignore"):  # the run has stored its warnings; defaults count as given here
-            environment = Spec("environment", cell.environment_name, cell.environment_parameters).build(Streams(0, 2))
+        environment = Spec("environment", cell.environment_name, cell.environment_parameters).build(Streams(0, 2))
     except BanditsError:  # a plug-in or data file is missing
         return None
     graph: FeedbackGraph | None = environment.problem.feedback_graph
