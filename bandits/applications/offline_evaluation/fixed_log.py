@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -13,9 +15,9 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.alignment import get_index
 from ...io.tables.file_formats.logs import tabulate_feedback
-from ...io.tables.files import is_file, read_log_table
+from ...io.tables.files import is_file, read_log_table, read_nested_columns
 from ...io.tables.frames import convert_to_pandas, is_frame
-from ...io.tables.nested import flatten_columns, is_needed, list_nested_columns
+from ...io.tables.nested import flatten_columns, list_nested_columns, remove_fields
 from ...io.tables.sparse_files import has_events, read_events
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray, IntArray
@@ -44,7 +46,8 @@ class FixedLog:
         kept: Indices of the rows that remain, if strata drop some. ``about`` and ``feedback`` cover only these rows.
         index: The index of the user's pandas frame; None for any other log.
         is_shuffled: Whether the arms of each pool are in another order than in the file.
-        records: The original cells of each nested column of the user's data frame, unless a field has a role.
+        lost_records: Records that a declared data frame may have had before it was flattened and cached.
+        read_records: Returns the records of each nested column, without the arm, the reward and the propensity.
     """
 
     about: Mapping[str, Any]
@@ -58,7 +61,8 @@ class FixedLog:
     kept: IntArray | None = None
     index: Any = None
     is_shuffled: bool = False
-    records: Mapping[str, Any] = field(default_factory=dict)
+    lost_records: Collection[str] = ()
+    read_records: Callable[[], dict[str, list[Any]]] = dict
 
     @property
     def arms(self) -> list[str]:
@@ -156,19 +160,25 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     roles = [table.find(about[role]) for role in ("action", "reward", "propensity") if about[role]]
     rows = table.frame[table.others(*roles)]
     frame = convert_to_pandas(data) if is_frame(data) else None
-    records = {}
     if frame is not None and len(frame) == len(rows):  # a rule may ask for the text "007"
-        nested = [name for name in list_nested_columns(frame) if not is_needed(str(name), roles)]
-        records = {name: frame[name].to_numpy(na_value=None) for name in nested}
         frame = flatten_columns(frame, list_nested_columns(frame))
         raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]
-        raw = raw.assign(**{name: records[name] for name in nested if name in raw})  # some cells are no records
     else:
         raw = rows.assign(**{name: table.as_written(name) for name in rows.columns if _holds_codes(table, name)})
 
     contexts = table.matrix(names) if (names := _list_context_columns(rows)) else None
-    log = FixedLog(about, feedback, rows, raw, contexts, numbered, table, index=get_index(data), records=records)
+    log = FixedLog(about, feedback, rows, raw, contexts, numbered, table, index=get_index(data))
+    prefixes = {name.partition(".")[0] for name in table.frame if "." in name and not table.schema.omits_zeros}
+    if prefixes and isinstance(data, str) and not Path(data).expanduser().exists():  # only in the cache
+        log = replace(log, lost_records=prefixes.difference(table.frame))
+    elif prefixes:
+        log = replace(log, read_records=partial(_read_records, data, parameters.get("decimal"), roles))
     return log if events is None else replace(log, contexts=events.rows, is_shuffled=events.is_shuffled)
+
+
+def _read_records(data: Any, decimal: str | None, roles: list[str]) -> dict[str, list[Any]]:
+    columns = {str(name): cells.to_numpy(na_value=None) for name, cells in read_nested_columns(data, decimal).items()}
+    return {name: [remove_fields(x, name, roles) for x in columns[name]] for name in columns if name not in roles}
 
 
 def _holds_codes(table: Table, name: str) -> bool:

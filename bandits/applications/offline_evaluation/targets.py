@@ -8,10 +8,10 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import BadParameter
+from ...errors import BadParameter, warn_at_caller
 from ...io.tables.alignment import align_rows, get_index
 from ...io.tables.frames import convert_to_pandas, is_frame
-from ...io.tables.nested import gather_records, list_fields
+from ...io.tables.nested import list_fields
 from ...io.tables.sparse_columns import SparseColumn
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import SparseRows, is_scipy
@@ -107,12 +107,18 @@ def build_target(
 class _Row(dict[str, Any]):
     """A row for a user's rule. Missing sparse columns are 0. Nested ``records`` can be looked up, but are no keys."""
 
-    def __init__(self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn], records: dict[str, Any]) -> None:
+    def __init__(
+        self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn], records: dict[str, Any], lost: set[str]
+    ) -> None:
         super().__init__(cells)
         self._sparse = sparse
         self._records = records
+        self._lost = lost  # shared by all rows
 
     def __contains__(self, name: Any) -> bool:
+        if name in self._lost:
+            self._lost.remove(name)
+            warn_at_caller(f"a declared data frame has no record {name!r}, but only its fields: pass the frame as log")
         return super().__contains__(name) or self._records.get(name) is not None
 
     def get(self, name: str, default: Any = None, /) -> Any:
@@ -129,12 +135,13 @@ class _Row(dict[str, Any]):
 
 def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
-    nested = () if log.table is None else log.table.schema.nested
-    records = {name: gather_records(log.raw, name) for name in nested if name not in log.records} | dict(log.records)
-    records = {name: column for name, column in records.items() if len(column)}  # all fields may have a role
+    columns = log.read_records()
+    lost = set(log.lost_records)
     rows = []
     for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows)):
-        rows.append(_Row(cells, sparse, dict(list_fields({name: column[i] for name, column in records.items()}))))
+        records = dict(list_fields({name: column[i] for name, column in columns.items()}))
+        mixed = {name: cell for name, cell in records.items() if name in cells and isinstance(cell, Mapping)}
+        rows.append(_Row(cells | mixed, sparse, records, lost))  # a column with both texts and records is a key
     for name, column in sparse.items():
         for row, value in zip(column.rows.tolist(), column.values.tolist(), strict=True):
             rows[row][name] = column.cell(value)

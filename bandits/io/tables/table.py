@@ -38,7 +38,6 @@ class Schema(NamedTuple):
         numbered: Whether labels of digits are numbers, so that 10 comes after 2, despite being stored as words.
         omits_zeros: Whether a column that the file lacks is 0 in every row, as in LIBSVM.
         has_row_names: Whether the first column names the rows, and so is no feature.
-        nested: Columns of records that were replaced by their fields. A dot in a name does not show that.
     """
 
     label: str | None = None
@@ -47,7 +46,6 @@ class Schema(NamedTuple):
     numbered: bool = False
     omits_zeros: bool = False
     has_row_names: bool = False
-    nested: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, eq=False)

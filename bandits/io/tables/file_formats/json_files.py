@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
@@ -16,10 +17,10 @@ class _SeveralValues(ValueError):
     """A text goes on after its first value, as JSON lines do."""
 
 
-def read_json_table(content: bytes, *, verbatim: bool = False) -> tuple[pd.DataFrame, set[str], list[str]]:
-    """Read the table in a JSON file. Return the frame, its flattened columns, and a remark on further tables.
+def read_json_table(content: bytes, *, verbatim: bool = False, whole: bool = False) -> tuple[pd.DataFrame, list[str]]:
+    """Read the table in a JSON file. Return the frame, and a remark if the file has further tables.
 
-    With ``verbatim``, numbers stay the texts that the file has.
+    With ``verbatim``, numbers stay the texts that the file has. With ``whole``, nested records are not flattened.
 
     Raises:
         ValueError: The file is not valid JSON, or holds no table.
@@ -31,9 +32,11 @@ def read_json_table(content: bytes, *, verbatim: bool = False) -> tuple[pd.DataF
     try:
         data = _parse_json(content, 1, options)
     except _SeveralValues:
+        if whole:
+            return pd.DataFrame(_parse_json_records(content.decode(errors="replace"))), []
         if not verbatim:
             with suppress(ArrowInvalid):  # a column mixes words and numbers
-                return *_read_json_lines(content), []
+                return _read_json_lines(content), []
         lines = enumerate(content.splitlines(), start=1)
         data = [_parse_json(line, number, options) for number, line in lines if line.strip()]
 
@@ -48,13 +51,12 @@ def read_json_table(content: bytes, *, verbatim: bool = False) -> tuple[pd.DataF
 
     if not isinstance(data, list):
         try:
-            return pd.DataFrame(data), set(), remarks
+            return pd.DataFrame(data), remarks
         except ValueError:
             raise ValueError("it holds no list of records, and no columns of one length: write one of these") from None
     if not all(isinstance(record, dict) for record in data):
         raise ValueError('its list holds other things than records: write each row as {"name": value, ...}')
-    nested = {name for record in data for name, cell in record.items() if isinstance(cell, dict)}
-    return pd.json_normalize(data), nested, remarks
+    return pd.DataFrame(data) if whole else pd.json_normalize(data), remarks
 
 
 def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
@@ -70,7 +72,15 @@ def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
         ) from None
 
 
-def _read_json_lines(content: bytes) -> tuple[pd.DataFrame, set[str]]:
+def _parse_json_records(text: str) -> Iterator[dict[str, Any]]:
+    """Yield the objects of a valid text. Arrow also reads objects that share a line, or span several lines."""
+    end = 0
+    while (start := text.find("{", end)) >= 0:
+        record, end = json.JSONDecoder().raw_decode(text, start)
+        yield record
+
+
+def _read_json_lines(content: bytes) -> pd.DataFrame:
     """Read JSON lines. Times stay text, because Arrow would convert them to UTC."""
     import pyarrow as pa
     from pyarrow.json import ParseOptions, read_json
@@ -87,4 +97,4 @@ def _read_json_lines(content: bytes) -> tuple[pd.DataFrame, set[str]]:
     schema = pa.schema(convert_fields(table.schema))
     if schema != table.schema:
         table = read_json(pa.BufferReader(content), parse_options=ParseOptions(explicit_schema=schema))
-    return table.flatten().to_pandas(), {field.name for field in schema if pa.types.is_struct(field.type)}
+    return table.flatten().to_pandas()
