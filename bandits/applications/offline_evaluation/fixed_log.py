@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -46,7 +45,6 @@ class FixedLog:
         kept: Indices of the rows that remain, if strata drop some. ``about`` and ``feedback`` cover only these rows.
         index: The index of the user's pandas frame; None for any other log.
         is_shuffled: Whether the arms of each pool are in another order than in the file.
-        lost_records: Records that a declared data frame may have had before it was flattened and cached.
         read_records: Returns the records of each nested column, without the arm, the reward and the propensity.
     """
 
@@ -61,7 +59,6 @@ class FixedLog:
     kept: IntArray | None = None
     index: Any = None
     is_shuffled: bool = False
-    lost_records: Collection[str] = ()
     read_records: Callable[[], dict[str, list[Any]]] = dict
 
     @property
@@ -168,10 +165,7 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
 
     contexts = table.matrix(names) if (names := _list_context_columns(rows)) else None
     log = FixedLog(about, feedback, rows, raw, contexts, numbered, table, index=get_index(data))
-    prefixes = {name.partition(".")[0] for name in table.frame if "." in name and not table.schema.omits_zeros}
-    if prefixes and isinstance(data, str) and not Path(data).expanduser().exists():  # only in the cache
-        log = replace(log, lost_records=prefixes.difference(table.frame))
-    elif prefixes:
+    if not table.schema.omits_zeros and any("." in name for name in table.frame):  # else nothing was flattened
         log = replace(log, read_records=partial(_read_records, data, parameters.get("decimal"), roles))
     return log if events is None else replace(log, contexts=events.rows, is_shuffled=events.is_shuffled)
 

@@ -108,18 +108,18 @@ class _Row(dict[str, Any]):
     """A row for a user's rule. Missing sparse columns are 0. Nested ``records`` can be looked up, but are no keys."""
 
     def __init__(
-        self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn], records: dict[str, Any], lost: set[str]
+        self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn], records: dict[str, Any], is_declared: bool
     ) -> None:
         super().__init__(cells)
         self._sparse = sparse
         self._records = records
-        self._lost = lost  # shared by all rows
+        self._is_declared = is_declared  # a declaration flattens a data frame, and keeps no records
 
     def __contains__(self, name: Any) -> bool:
-        if name in self._lost:
-            self._lost.remove(name)
-            warn_at_caller(f"a declared data frame has no record {name!r}, but only its fields: pass the frame as log")
-        return super().__contains__(name) or self._records.get(name) is not None
+        is_key = super().__contains__(name)
+        if self._is_declared and not is_key and any(key.startswith(f"{name}.") for key in self):
+            warn_at_caller(f"the declared log has only the fields of {name!r}: read these, or pass the frame as log")
+        return is_key or self._records.get(name) is not None
 
     def get(self, name: str, default: Any = None, /) -> Any:
         return self[name] if name in self or name in self._sparse else default
@@ -136,12 +136,12 @@ class _Row(dict[str, Any]):
 def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
     columns = log.read_records()
-    lost = set(log.lost_records)
     rows = []
     for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows)):
         records = dict(list_fields({name: column[i] for name, column in columns.items()}))
+        # A column with both texts and records is a key.
         mixed = {name: cell for name, cell in records.items() if name in cells and isinstance(cell, Mapping)}
-        rows.append(_Row(cells | mixed, sparse, records, lost))  # a column with both texts and records is a key
+        rows.append(_Row(cells | mixed, sparse, records, log.numbered and not (columns or sparse)))
     for name, column in sparse.items():
         for row, value in zip(column.rows.tolist(), column.values.tolist(), strict=True):
             rows[row][name] = column.cell(value)

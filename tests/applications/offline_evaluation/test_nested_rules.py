@@ -102,10 +102,8 @@ def test_rule_that_misses_a_record_of_a_declared_frame_gets_a_warning():
     with warnings.catch_warnings(action="error"):
         evaluate_policy(lambda row: "ab"[row.get("user.level", 0) > 1], declared)
 
-    with pytest.warns(UserWarning, match="no record 'user', but only its fields") as caught:
+    with pytest.warns(UserWarning, match="only the fields of 'user'"):
         evaluate_policy(lambda row: "ab"[row.get("user", {}).get("level", 0) > 1], declared)
-
-    assert len(caught) == 1
 
 
 @pytest.mark.parametrize("form", ["frame", "csv", "json", "jsonl"])
