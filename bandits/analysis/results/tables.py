@@ -129,11 +129,7 @@ def format_communication(summary: Summary, column: str) -> dict[str, list[str]]:
     """Return columns of the mean messages and bits, beside the summarised ``column``; empty without a network."""
     rows = _to_rows(summary)
     costs = [cost for cost in SENT if cost != column and not all(isnan(row.get(cost, nan)) for row in rows)]
-    return {cost: [_format_cost(row[cost]) for row in rows] for cost in costs}
-
-
-def _format_cost(mean: float) -> str:
-    return "-" if isnan(mean) else f"{mean:,.0f}"
+    return {cost: ["-" if isnan(row[cost]) else f"{row[cost]:,.0f}" for row in rows] for cost in costs}
 
 
 def format_worst_learner(summary: Summary) -> dict[str, list[str]]:

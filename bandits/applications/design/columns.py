@@ -69,17 +69,13 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
 
 def list_unused_columns(table: Table, columns: Mapping[str, str]) -> list[str]:
     """List the columns that have no role and do not hold lists."""
-    frame = table.frame
-    return [name for name in frame.columns if name not in columns.values() and not _holds_lists(frame[name])]
+    unused = [name for name in table.frame if name not in columns.values()]
+    return [name for name in unused if table.frame[name].dtype != object or not is_lists(table.frame[name])]
 
 
 def _index_by_key(columns: list[str]) -> dict[str, str]:
     """Index columns by `normalise_name`. "orders" and "no_orders" share a key, and the name without a negation wins."""
     return {normalise_name(name): name for name in sorted(columns, key=names.is_negated, reverse=True)}
-
-
-def _holds_lists(column: Any) -> bool:
-    return column.dtype == object and is_lists(column)
 
 
 def variant_evidence(table: Table, name: str) -> int | None:

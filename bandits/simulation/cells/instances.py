@@ -15,7 +15,7 @@ import numpy as np
 
 from ...interfaces import supports
 from ...numerics.arrays import FloatArray
-from ...protocol import Environment, Problem
+from ...protocol import Environment
 from ...registry import Entry
 from ..cell import Cell
 from ..playing.pairing import find_chooser
@@ -52,12 +52,9 @@ def needs_own_batch(cell: Cell, environment: Environment) -> bool:
         return True
     if find_chooser(cell.agent) is not cell.agent:  # the learner inside sees no graph
         return False
-    return _has_unseen_rewards(problem) or not all(map(_takes_graph_per_replication, cell.agent.entries))
-
-
-def _has_unseen_rewards(problem: Problem) -> bool:
-    """Return whether some arm has no self-loop: which arms can be observed at all then differs between graphs."""
-    return bool(problem.unseen_rewards.size)
+    if problem.unseen_rewards.size:  # without self-loops, which arms can be observed at all differs between graphs
+        return True
+    return not all(map(_takes_graph_per_replication, cell.agent.entries))
 
 
 def _takes_graph_per_replication(entry: Entry) -> bool:
