@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Sized
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -108,17 +109,17 @@ class _Row(dict[str, Any]):
     """A row for a user's rule. Missing sparse columns are 0. Nested ``records`` can be looked up, but are no keys."""
 
     def __init__(
-        self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn], records: dict[str, Any], is_declared: bool
+        self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn], records: dict[str, Any], is_cached: bool
     ) -> None:
         super().__init__(cells)
         self._sparse = sparse
         self._records = records
-        self._is_declared = is_declared  # a declaration flattens a data frame, and keeps no records
+        self._is_cached = is_cached  # a declaration caches a data frame without its records
 
     def __contains__(self, name: Any) -> bool:
         is_key = super().__contains__(name)
-        if self._is_declared and not is_key and any(key.startswith(f"{name}.") for key in self):
-            warn_at_caller(f"the declared log has only the fields of {name!r}: read these, or pass the frame as log")
+        if self._is_cached and not is_key and any(key.startswith(f"{name}.") for key in self):
+            warn_at_caller(f"the declared frame has only the fields of {name!r}: read these, or pass the frame as log")
         return is_key or self._records.get(name) is not None
 
     def get(self, name: str, default: Any = None, /) -> Any:
@@ -136,12 +137,11 @@ class _Row(dict[str, Any]):
 def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
     columns = log.read_records()
+    is_cached = log.numbered and log.table is not None and not Path(log.table.name).expanduser().exists()
     rows = []
     for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows)):
-        records = dict(list_fields({name: column[i] for name, column in columns.items()}))
-        # A column with both texts and records is a key.
-        mixed = {name: cell for name, cell in records.items() if name in cells and isinstance(cell, Mapping)}
-        rows.append(_Row(cells | mixed, sparse, records, log.numbered and not (columns or sparse)))
+        fields = list_fields({name: column[i] for name, column in columns.items()})
+        rows.append(_Row(cells, sparse, {name: cell for name, cell in fields if name not in cells}, is_cached))
     for name, column in sparse.items():
         for row, value in zip(column.rows.tolist(), column.values.tolist(), strict=True):
             rows[row][name] = column.cell(value)

@@ -81,7 +81,7 @@ def test_record_lacks_the_reward(log, reward):
 
 @pytest.mark.parametrize("form", sorted({*FORMS} - {"parquet"}))
 def test_records_keep_their_values(tmp_path, form):
-    sources = [{"campaign": LONG_CODE}, {}, {"campaign": None}, "direct" if form != "concatenated" else None] * (N // 4)
+    sources = [{"campaign": LONG_CODE}, {}, {"campaign": None}, None] * (N // 4)
     events = [event | {"source": source} for event, source in zip(EVENTS, sources, strict=True)]
 
     assert [row["source"] for row in collect_rows(write_log(events, form, tmp_path))] == sources
@@ -95,6 +95,40 @@ def test_records_keep_empty_fields_and_keys_with_dots(tmp_path, form):
     rows = collect_rows(write_log([*events[:9], {}, *events[9:]], form, tmp_path))
 
     assert [row["visits"] for row in rows] == visits
+
+
+@pytest.mark.parametrize("form", ["frame", "json", "jsonl"])
+def test_column_of_texts_and_records_has_only_its_texts(tmp_path, form):
+    events = [{"user": "guest"} | event for event in EVENTS]
+
+    guest, member, *_ = collect_rows(write_log(events, form, tmp_path))
+
+    assert guest["user"] == "guest"
+    assert pd.isna(member["user"])
+    assert member["user.level"] == 1
+
+
+def test_field_that_a_rule_removes_is_gone(log):
+    row = collect_rows(log)[1]
+
+    del row["user.level"]
+
+    assert row.get("user.level", 0) == 0
+
+
+def test_null_line_is_an_empty_row(tmp_path):
+    rows = collect_rows(write_log([*EVENTS[:9], None, *EVENTS[9:]], "jsonl", tmp_path))
+
+    assert [row["context"] for row in rows] == [event["context"] for event in EVENTS]
+
+
+@pytest.mark.filterwarnings("error")
+def test_declared_file_with_flat_columns_gives_no_warning(tmp_path):
+    pd.json_normalize(EVENTS).to_csv(tmp_path / "log.csv", index=False)
+
+    row = collect_rows(environment("logged", data=tmp_path / "log.csv", reward="outcome.paid"))[1]
+
+    assert row.get("user", row["user.level"]) == 1
 
 
 def test_rule_that_misses_a_record_of_a_declared_frame_gets_a_warning():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -75,9 +76,9 @@ def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
 def _parse_json_records(text: str) -> Iterator[dict[str, Any]]:
     """Yield the objects of a valid text. Arrow also reads objects that share a line, or span several lines."""
     end = 0
-    while (start := text.find("{", end)) >= 0:
-        record, end = json.JSONDecoder().raw_decode(text, start)
-        yield record
+    while start := re.compile(r"\{|null").search(text, end):
+        record, end = json.JSONDecoder().raw_decode(text, start.start())
+        yield record or {}
 
 
 def _read_json_lines(content: bytes) -> pd.DataFrame:
