@@ -70,7 +70,7 @@ class KillWorkers(SilentProgress):
         self.random = random.Random(seed)
         self.next = 0.0
         self.killed = 0
-        self.parts = self.random.randint(1, 20)
+        self.parts = 1 + seed % 20  # the first run may be the only one, and have few parts on a fast machine
 
     def advance(self, key, count, seconds):
         self.parts -= 1
