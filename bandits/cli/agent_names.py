@@ -8,9 +8,11 @@ from typing import Any, get_args
 from ..errors import BadParameter, did_you_mean
 from ..neural.added_methods import declare_method, identify_task, list_playable_methods
 from ..neural.experiment import NeuralExperiment, trial
+from ..neural.methods.registration import RegisteredMethod
 from ..neural.trials.tuning_settings import OPTIONS, takes_path
 from ..registry import MethodKind, describe, entries, find
 from ..shell import shell_quote
+from ..simulation.declaring.receivers import Receiver, find_receivers
 from ..simulation.declaring.values import format_parameters, read_call
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, to_json_data, to_plain_data
@@ -164,7 +166,7 @@ def _collect_parameters(spec: Spec) -> dict[str, Any]:
 def _has_value(value: Any, expected: Any) -> bool:
     """Return whether a parameter has the wanted value; for an agent, the wanted name and parameters."""
     if not isinstance(value, Spec):
-        return bool(value == expected)
+        return bool(to_json_data(value) == to_json_data(expected))
     name, parameters = _parse_call(str(expected), "--agents")
     if name != value.name:
         return False
@@ -179,6 +181,15 @@ def _list_aliases(spec: Spec) -> set[str]:
 def _parse_call(text: str, option: str) -> tuple[str, dict[str, Any]]:
     """Split a text such as ``ucb1(c=1.0)`` into the name and the parameters."""
     try:
-        return read_call(text)
+        return read_call(text, _find_receivers)
     except ValueError:
         raise BadParameter(f"{option}: expected a name such as moss or 'ucb1(c=1.0)', got '{text}'") from None
+
+
+def _find_receivers(name: str, parameter: str) -> list[Receiver]:
+    """Return the parameter of the agent, the trial or the user's method that a call names."""
+    receivers = [receiver for kind in ("agent", "trial") for receiver in find_receivers(find(kind, name), parameter)]
+    for kind in get_args(MethodKind):
+        if (entry := find(kind, name)) and isinstance(entry.target, RegisteredMethod) and not entry.built_in:
+            receivers += entry.target.find_receivers(parameter)
+    return receivers

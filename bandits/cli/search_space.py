@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-import json
-import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from ..errors import BadParameter
-from ..text.labels import split
-from .experiments import parse_assignment
+from ..applications.tuning.command import Command
+from ..applications.tuning.folder import SearchFolder
+from ..applications.tuning.pins import read_behaviour
+from ..errors import BadParameter, RunFolderError, warn_at_caller
+from ..simulation.declaring.literals import read_value, split_list
+from ..simulation.declaring.receivers import Receiver, find_receivers
+from .assignments import FindReceivers, parse_values
 
-_SEPARATOR = re.compile(r"\s*[\[,]\s*")
 
-
-def parse_search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[str]]]:
+def parse_search_space(
+    sweeps: Iterable[str], find: FindReceivers = lambda target: ()
+) -> tuple[dict[str, Any], dict[str, list[str]]]:
     """Parse sweeps such as ``rank=1..64:log`` and ``v=[3.9,3.10]``.
 
     Returns:
@@ -23,31 +25,38 @@ def parse_search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str,
     space: dict[str, Any] = {}
     original_texts: dict[str, list[str]] = {}
     for sweep in sweeps:
-        name, values = parse_assignment(sweep)
+        name, values = parse_values(sweep, find)
         if name in space:
             raise BadParameter(f"--sweep gives {name} two ranges: leave out one")
-        if isinstance(values, str) and ".." in values:
+        if isinstance(values, str) and ".." in values and "..." not in values:  # 0...5 may end at 5 or at .5
             interval, *scale = values.split(":", 1)
-            ends = [parse_assignment(f"{name}={end}")[1] for end in interval.split("..", 1)]
-            values = (*ends, *scale)
+            values = (*map(read_value, interval.split("..", 1)), *scale)
         elif isinstance(values, list):
-            original_texts[name] = _split_list_verbatim(sweep.partition("=")[2], len(values))
+            pairs = zip(split_list(sweep.partition("=")[2].strip('"'), find(name)), values, strict=False)
+            original_texts[name] = [value if isinstance(value, str) else text.strip("'") for text, value in pairs]
         space[name] = values
     return space, original_texts
 
 
-def _split_list_verbatim(text: str, n: int) -> list[str]:
-    """Return the original text of the n items of a list, without quotation marks. The list need not be JSON."""
-    try:
-        json.loads(text)
-    except (ValueError, RecursionError):
-        return [word.strip(" '") for word in split(text[1:-1])]
+def list_arguments(function: Callable[..., Any], name: str) -> list[Receiver]:
+    """Return the receiver of a hyperparameter in a list. A command gets only texts."""
+    return [Receiver(name, str)] if isinstance(function, Command) else find_receivers(function, name)
 
-    items: list[str] = []
-    end = 0
-    while len(items) < n and (separator := _SEPARATOR.match(text, end)):
-        value, end = json.JSONDecoder().raw_decode(text, separator.end())
-        if not isinstance(value, str):
-            value = text[separator.end() : end]
-        items.append(value)
-    return items
+
+def check_former_tries(out: str, space: Mapping[str, Any], original_texts: Mapping[str, list[str]]) -> None:
+    """Refuse the folder of a search whose function has got texts for the values that are typed now.
+
+    Releases up to 0.18.0 read only JSON, and their folders do not show whether ``False`` was a value or a text.
+    """
+    if read_behaviour(SearchFolder(out, [], {}).begun_with).typed_values_are_literals:
+        return
+
+    origin = f"an earlier release began the search in {out}"
+    for name, texts in original_texts.items():
+        for text, value in zip(texts, space[name], strict=True):
+            if not isinstance(value, str) and isinstance(read_value(text, [Receiver(name, str)]), str):
+                raise RunFolderError(f"{origin}, and read {name}={text} as a text: choose a new folder")
+            if value is False or value is None:
+                warn_at_caller(
+                    f"{origin}. If {name} was then typed as {value}, its tries got a text: choose a new folder"
+                )

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import asdict, replace
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, cast
 
 from typer import Argument, Option
@@ -186,7 +187,7 @@ def _run_search(
     from ..applications.tuning.result import Evaluation
     from ..applications.tuning.search import infer_goal, search
     from ..scheduler.signals import terminate_as_interrupt
-    from .search_space import parse_search_space
+    from .search_space import check_former_tries, list_arguments, parse_search_space
 
     settings = execution.settings()
     pareto_metrics = metrics if len(metrics) > 1 else []
@@ -202,7 +203,7 @@ def _run_search(
                 f"--{name.rstrip('_')} works only with experiments. Put a command's fixed arguments into its text"
             )
 
-    space, original_texts = parse_search_space(changes.sweep)
+    space, original_texts = parse_search_space(changes.sweep, partial(list_arguments, function))
     parsed: dict[str, dict[str, Any]] = {}  # the parsed values of the texts that a command receives
     if isinstance(function, Command):
         function.check(space, has_items=items is not None)
@@ -218,6 +219,8 @@ def _run_search(
             ]
             if reformatted:
                 remark(f"warning: version 0.2.0 began this search, so the command still gets {reformatted[0]}")
+    elif out is not None:
+        check_former_tries(out, space, original_texts)
 
     goal: Any  # one direction, or one for each metric; this determines the result's type
     if pareto_metrics:

@@ -22,6 +22,7 @@ from ..scheduler.settings import Settings
 from ..shell import shell_quote
 from ..simulation.specs import Spec, agent
 from ..text.terminal import print_remarks
+from .assignments import list_receivers
 from .experiments import apply_changes
 from .options import Changes, Display, Execution, TrialChanges
 from .run_end import conclude_run
@@ -41,7 +42,7 @@ def tune_experiment(
 ) -> None:
     """Search among the trials of an experiment, or over ranges of their parameters, and print the result."""
     settings = execution.settings()
-    space = parse_search_space(changes.sweep)[0]
+    space = parse_search_space(changes.sweep, partial(list_receivers, experiment))[0]
     intervals = [name for name, values in space.items() if isinstance(values, tuple)]
     default_optimiser = "tpe" if intervals or len(metrics) > 1 else "sequential_halving"
     optimiser = optimiser or agent(default_optimiser)

@@ -205,8 +205,8 @@ def format_values(values: Iterable[object]) -> list[str]:
     return [formatted[text] for text in texts]
 
 
-def split(text: str) -> list[str]:
-    """Split a text at commas, except inside brackets, as in ``lin_ts(ridge=1, sd=0.5)``."""
+def split(text: Iterable[str]) -> list[str]:
+    """Split a text at commas, except inside brackets, as in ``lin_ts(ridge=1, sd=0.5)``. The text may be in pieces."""
     parts = [""]
     depth = 0
     for letter in text:

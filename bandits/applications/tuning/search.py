@@ -184,6 +184,9 @@ def search(
 
     columns = {name: str(values) for name, values in ranges.items()}
     declaration = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed, **objective}
+    listed_values = [value for values in ranges.values() for value in values.values]
+    if listed_values:  # the columns do not tell the text "False" from the value
+        declaration["texts"] = [str(value) for value in listed_values if isinstance(value, str)]
     if release is not None:
         declaration["release"] = release
         spec = spec.pin(release)
@@ -236,7 +239,6 @@ def search(
             execution = replace(execution, workers=execution.workers or at_once)
             make_calls = stack.enter_context(call_on_scheduler(function, list(goals), execution))
         if folder and out is not None:
-            listed_values = [value for values in ranges.values() for value in values.values]
             find_mentions = partial(Mentions, function, listed_values, Path(out))
             stack.enter_context(folder.open(declaration, spec.as_json(), tries, find_mentions))
             warn_of_former_edits(out, function)

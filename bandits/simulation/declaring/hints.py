@@ -8,8 +8,12 @@ import sys
 import types
 import typing
 from collections.abc import Sequence
+from enum import Enum
 from itertools import chain
+from operator import is_not
 from typing import Any, Literal
+
+import numpy as np
 
 from ...errors import BadParameter
 
@@ -37,6 +41,23 @@ def coerce_value(value: Any, hint: Any, where: str, parameter: str | None = None
         expected = " or ".join(map(_describe_hint, split_union(hint)))
         raise BadParameter(f"{where} must be {expected}, got {value!r}", parameter=parameter)
     return converted
+
+
+def widen_integers(value: Any, hint: Any) -> Any:
+    """Return a value with floats for the integers that a hint declares as floats. Any other value stays as it is."""
+    members = split_union(hint)
+    if isinstance(value, int | np.integer) and not isinstance(value, bool | Enum):
+        is_exact = abs(int(value)) <= 2**53
+        return float(value) if is_exact and float in members and int not in members else value
+
+    lists = [typing.get_args(member) for member in members if _is_list(member)]
+    if type(value) not in (list, tuple) or len(lists) != 1:
+        return value
+    item_hints = [item_hint for item_hint in lists[0] if item_hint is not ...]
+    if len(item_hints) == 1:
+        item_hints *= len(value)
+    items = list(map(widen_integers, value, item_hints))
+    return type(value)(items) if len(item_hints) == len(value) and any(map(is_not, items, value)) else value
 
 
 def split_union(hint: Any) -> tuple[Any, ...]:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from itertools import islice, product
 from typing import Any
 
-from ...errors import BadParameter, did_you_mean
+from ...errors import BadParameter, did_you_mean, warn_at_caller
 from ...labels.arrays import has_labels
 from .parameters import outline_value
 from .spec.entry import is_user_defined
@@ -21,6 +21,11 @@ DIGESTS = ("digest", "embedding")  # the parameters that an environment computes
 Rows = Sequence[Mapping[str, Any]]  # each row of a sweep has a value for each target, ``name.parameter``
 
 _REMEDY = "sweep fewer values, or split them over several runs, which 'bandits show' reads together"
+_SIZES = {
+    "horizon": "use --horizon, with one run for each value, and give all runs to 'bandits show'",
+    "replications": "use --replications",
+    "seed": "use --seed for one seed, and --replications for several",
+}
 
 
 def parse_sweep(target: str, values: Any) -> list[dict[str, Any]]:
@@ -30,6 +35,8 @@ def parse_sweep(target: str, values: Any) -> list[dict[str, Any]]:
         value_list = list(islice(values, MAX_CELLS + 1))
     if not value_list:
         raise BadParameter(f"sweep of {target}: give a list of values, got {values!r}")
+    if isinstance(values, Mapping) and _is_list(values.get("values")):  # the form of W&B
+        warn_at_caller(f"sweep of {target} plays the keys of a dict, such as 'values': give the list itself")
     if len(value_list) > MAX_CELLS:
         raise BadParameter(f"sweep of {target} has more values than the limit of {MAX_CELLS:,} cells: {_REMEDY}")
     return make_sweep_rows([name.strip() for name in target.split(",")], value_list)
@@ -54,6 +61,8 @@ def check_targets(targets: Iterable[str], names: Collection[str], kinds: str, ex
     """Refuse a target that is not ``name.parameter`` with a known name. ``kinds`` is for the message."""
     for target in targets:
         name, dot, parameter = target.partition(".")
+        if target in _SIZES:
+            raise BadParameter(f"'{target}' belongs to the whole experiment, and to no {kinds}: {_SIZES[target]}")
         if not dot or not all(map(str.isidentifier, parameter.split("."))):
             raise BadParameter(f"'{target}' is not of the form name.parameter, such as {example}")
         if name not in names:

@@ -8,7 +8,7 @@ import json
 import keyword
 import math
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import singledispatch
 from itertools import chain
@@ -16,9 +16,10 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import BadParameter
+from ...errors import BadParameter, warn_at_caller
 from ...io.plugins.recorded_defaults import SECRET
 from ...text.wording import shorten_text
+from .receivers import Receiver
 
 MAX_DEPTH = 32  # lists, tables and calls in each other, in a value or in its text
 
@@ -27,6 +28,9 @@ TOO_DEEP = f"a parameter is nested more than {MAX_DEPTH} levels deep: use a flat
 # a quoted string, which stays as it is, or else all that stands between two delimiters
 _STRING_OR_VALUE = re.compile(r"""'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+"|(?<=[=\[,])[^=,()\[\]{}'"]++(?=[,)\]])""")
 _PATH_OR_LABEL = re.compile(r"[\w.~/](?:[\w.~/\\@ -]|:(?=[/\\]))*+")
+_NOT_FINITE = re.compile("[+-]?(inf|Infinity)|NaN")
+
+FindReceivers = Callable[[str, str], Sequence[Receiver]]
 
 
 def to_plain_data(value: Any) -> Any:
@@ -165,8 +169,10 @@ def parse(text: str) -> ast.expr:
     return tree
 
 
-def read_call(text: str) -> tuple[str, dict[str, Any]]:
+def read_call(text: str, find: FindReceivers = lambda name, parameter: ()) -> tuple[str, dict[str, Any]]:
     """Read a name and the parameters in brackets behind it. Words, paths and inner calls need no quotes.
+
+    ``find(name, parameter)`` returns the receivers of a value.
 
     Example:
         >>> read_call("classification(data=../data/plants-2.csv, label=class)")
@@ -177,18 +183,18 @@ def read_call(text: str) -> tuple[str, dict[str, Any]]:
     """
     if "(" not in text:
         return text, {}
-    call = _parse_call(text) or _parse_call(_STRING_OR_VALUE.sub(_quote_value, text))
+    call = _parse_call(text, find) or _parse_call(_STRING_OR_VALUE.sub(_quote_value, text), find)
     if call is None:
         raise ValueError(text)
     return call
 
 
-def _parse_call(text: str) -> tuple[str, dict[str, Any]] | None:
+def _parse_call(text: str, find: FindReceivers) -> tuple[str, dict[str, Any]] | None:
     """Return the name and parameters of a call in Python's syntax; None for any other text."""
     try:
         match parse(text):
             case ast.Call(func=ast.Name(id=name), args=[], keywords=keywords) if all(key.arg for key in keywords):
-                return name, {str(key.arg): _read_literal(key.value) for key in keywords}
+                return name, {str(key.arg): read_literal(key.value, find(name, str(key.arg))) for key in keywords}
     except BadParameter:
         raise
     except (SyntaxError, TypeError, ValueError):
@@ -209,19 +215,33 @@ def _quote_value(match: re.Match[str]) -> str:
     return repr(value)
 
 
-def _read_literal(value: ast.expr) -> Any:
+def read_literal(node: ast.expr, receivers: Sequence[Receiver]) -> Any:
     """Return a number, a list and the like. A name or a call is kept as text, for the parameter that takes it."""
-    if isinstance(value, ast.List):
-        return [_read_literal(item) for item in value.elts]
-    if isinstance(value, ast.Dict) and all(value.keys):
-        return {
-            _read_literal(key): _read_literal(item) for key, item in zip(value.keys, value.values, strict=True) if key
-        }
-    if isinstance(value, ast.Name) and value.id in ("true", "false", "null"):  # as in JSON, and in messages
-        return json.loads(value.id)
-    if _is_name(value.func if isinstance(value, ast.Call) else value) or getattr(value, "value", None) is ...:
-        return ast.unparse(value)
-    return ast.literal_eval(value)
+    if isinstance(node, ast.List | ast.Tuple):
+        items = [read_literal(item, receivers) for item in node.elts]
+        return items if isinstance(node, ast.List) else tuple(items)
+    if isinstance(node, ast.Dict) and all(node.keys):
+        pairs = zip(filter(None, node.keys), node.values, strict=True)
+        return {read_literal(key, [Receiver("key", str)]): read_literal(item, ()) for key, item in pairs}
+    if isinstance(node, ast.Name) and node.id in ("true", "false", "null"):  # as in JSON, and in messages
+        return json.loads(node.id)
+    if isinstance(node, ast.UnaryOp) and _NOT_FINITE.fullmatch(getattr(node.operand, "id", "")):
+        return read_word(ast.unparse(node), receivers)
+    if _is_name(node.func if isinstance(node, ast.Call) else node) or getattr(node, "value", None) is ...:
+        return read_word(ast.unparse(node), receivers)
+    return ast.literal_eval(node)
+
+
+def read_word(word: str, receivers: Sequence[Receiver]) -> str | float:
+    """Return a text without quotes, or the number that ``inf`` stands for. Warn of a text that looks like a value."""
+    if _NOT_FINITE.fullmatch(word) and not any(receiver.keeps_text(float(word)) for receiver in receivers):
+        return float(word)
+    if mistaken := [receiver.name for receiver in receivers if receiver.mistakes_text(word)]:
+        warn_at_caller(
+            f"{mistaken[0]} gets the text {word!r}, which is no number and counts as true: write a value such as "
+            "False, None, 0.25 or [1,2]. If you mean the text, put it in quotes"
+        )
+    return word
 
 
 def _is_name(node: ast.expr) -> bool:

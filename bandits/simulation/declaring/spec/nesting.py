@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from typing import Any, Literal
 
 from ....errors import BadParameter
-from ....registry import Entry
+from ....registry import Entry, find
 from ..class_names import name_class
 from ..classes import list_parameters_of_type, read_type_hints
 from ..hints import split_union
+from ..receivers import find_receivers
 from ..values import read_call, to_plain_data
 from .entry import select_entry
 from .fields import S, SpecFields, SpecKind
@@ -71,7 +72,7 @@ def parse_spec(cls: type[S], kind: SpecKind, text: str) -> S | None:
         BadParameter: The text is nested too deeply.
     """
     try:
-        name, parameters = read_call(text)
+        name, parameters = read_call(text, lambda name, parameter: find_receivers(find(kind, name), parameter))
     except BadParameter:
         raise
     except ValueError:

@@ -1,0 +1,105 @@
+"""The receiver of a value: a parameter of a class or function, as its annotation and its default describe it."""
+
+from __future__ import annotations
+
+import inspect
+import math
+import re
+import sys
+import typing
+from contextlib import suppress
+from functools import partial
+from typing import Any, Literal, NamedTuple
+
+from ...registry import Entry
+from .classes import read_type_hints
+from .hints import split_union
+
+# A word or a formula that other programs read as a truth value or a number, perhaps with more behind a separator
+_LIKE_A_VALUE = re.compile(
+    r"(true|false|yes|no|on|off|none|null|nan|[+-]?inf|(np|math)\.\w+|sqrt\(.*|[\W\d]*\d[\W\d_e]*)([,; ].*)?", re.I
+)
+
+
+class Receiver(NamedTuple):
+    """A parameter that gets a value.
+
+    Attributes:
+        name: Name of the parameter.
+        hint: The evaluated annotation; `Any` if there is none, or if it cannot be evaluated.
+        default: The default; `inspect.Parameter.empty` if there is none.
+        is_checked: Whether the engine refuses a value that does not fit the annotation.
+    """
+
+    name: str
+    hint: Any = Any
+    default: Any = inspect.Parameter.empty
+    is_checked: bool = False
+
+    @property
+    def takes_texts(self) -> bool:
+        """Whether the annotation or the default shows that a text is welcome."""
+        return str in _list_item_types(self.hint) | self._default_types
+
+    @property
+    def _default_types(self) -> set[type]:
+        return set(map(type, self.default if isinstance(self.default, tuple | list) else [self.default]))
+
+    @property
+    def takes_only_texts(self) -> bool:
+        """Whether the annotation names texts, or collections of texts, and nothing else but None."""
+        return _list_item_types(self.hint) - {type(None)} == {str}
+
+    def keeps_text(self, value: object) -> bool:
+        """Return whether a literal of Python that is no JSON, and has this value, stays the text that was typed."""
+        types = _list_item_types(self.hint)
+        if value is None or isinstance(value, bool):
+            return types == {str} and self.default is not None
+        if isinstance(value, float) and not math.isfinite(value) and str in self._default_types:
+            return True
+        if isinstance(value, int | float):
+            return str in types and types.isdisjoint({float, type(value), Any})
+        if isinstance(value, set):  # such as the template {0}
+            return self.takes_texts and not any(map(typing.get_origin, split_union(self.hint)))
+        return not isinstance(value, str) and set(split_union(self.hint)) - {type(None)} == {str}
+
+    def mistakes_text(self, text: str) -> bool:
+        """Return whether a flag or a number would get a text such as "no" or "1/3", and the engine would not object."""
+        takes_numbers = bool({bool, int, float} & (_list_item_types(self.hint) | self._default_types))
+        return takes_numbers and not (self.takes_texts or self.is_checked) and bool(_LIKE_A_VALUE.fullmatch(text))
+
+
+def find_receivers(target: Any, name: str) -> list[Receiver]:
+    """Return the parameter of a registry entry, class or function in a list; an empty list if there is none."""
+    is_checked = False
+    if isinstance(target, Entry):
+        is_checked = name in read_type_hints(target.target)
+        target = target.user_class
+    try:
+        parameter = inspect.signature(target).parameters[name]
+    except (KeyError, TypeError, ValueError):
+        return []
+    return [Receiver(name, _evaluate_annotation(parameter.annotation, target), parameter.default, is_checked)]
+
+
+def _evaluate_annotation(annotation: Any, target: Any) -> Any:
+    """Evaluate one annotation by itself, so that another annotation that names an absent module does no harm."""
+    while isinstance(target, partial):
+        target = target.func
+    function = inspect.unwrap(target.__init__ if isinstance(target, type) else target)
+    module = sys.modules.get(getattr(target, "__module__", ""))
+    names = {**getattr(module, "__dict__", {}), **getattr(function, "__globals__", {})}
+
+    if annotation is not inspect.Parameter.empty:
+        with suppress(Exception):  # an annotation may be any expression, or a remark
+            return typing.get_type_hints(type("Holder", (), {"__annotations__": {"": annotation}}), names, {})[""]
+    return Any
+
+
+def _list_item_types(hint: Any) -> set[Any]:
+    """Return the types of the single values that a hint allows, also inside its collections."""
+    if typing.get_origin(hint) is Literal:
+        return set(map(type, typing.get_args(hint)))
+    if arguments := [argument for argument in typing.get_args(hint) if argument is not ...]:
+        return set().union(*map(_list_item_types, arguments))
+    return {hint if isinstance(hint, type) else Any}
