@@ -174,8 +174,13 @@ def _has_value(value: Any, expected: Any) -> bool:
 
 
 def _list_aliases(spec: Spec) -> set[str]:
-    """Return the title and the values of string parameters, such as ``lora`` for ``meta_lora(method=lora)``."""
-    return {text for text in (spec.title, *spec.given.values()) if text and isinstance(text, str)}
+    """Return the title and the values of string parameters, such as ``lora`` for ``meta_lora(method=lora)``.
+
+    A registered agent's name means that agent, even if another agent has the name as a value.
+    """
+    values = {value for value in spec.given.values() if isinstance(value, str)}
+    values -= {value for value in values if spec.kind == "agent" and find("agent", value)}
+    return {text for text in (spec.title, *values) if text}
 
 
 def _parse_call(text: str, option: str) -> tuple[str, dict[str, Any]]:

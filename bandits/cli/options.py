@@ -111,14 +111,20 @@ class TrialChanges:
     ] = field(default_factory=list)
     seed: Annotated[int | None, Option(help="Seed of all randomness.")] = None
     set_: Annotated[
-        list[str], Option("--set", metavar="NAME.PARAM=VALUE", help="Set a parameter, such as ucb1.c=0.5.")
+        list[str],
+        Option(
+            "--set",
+            metavar="NAME.PARAM=VALUE",
+            help="Set a parameter, as in ucb1.c=0.5, mine.greedy=False or mine.hidden=[64,64]. Values are written as "
+            "in Python or JSON.",
+        ),
     ] = field(default_factory=list)
     sweep: Annotated[
         list[str],
         Option(
             metavar="NAME.PARAM=[V,V,..]",
-            help="Run once for each value, as in ucb1.c=[0.5,1,2]. 1..30 is a range of integers. "
-            "A.X,B.Y=[[V,V],..] changes two parameters together.",
+            help="Run once for each value, as in ucb1.c=[0.5,1,2] or mine.greedy=[False,True]. 1..30 is a range of "
+            "integers. A.X,B.Y=[[V,V],..] changes two parameters together.",
         ),
     ] = field(default_factory=list)
     smoke: Annotated[bool, Option("--smoke", help="Run a small version, as a quick test.")] = False

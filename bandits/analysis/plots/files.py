@@ -104,13 +104,17 @@ def save_kinds(
     requested_kinds = kinds
     if "all" in kinds and isinstance(opened, Log):
         view = opened._view(choices.get("over") or "auto", choices.get("environments"), choices.get("labels"))
-        requested_kinds = kinds_for(view)
+        requested_kinds = [*kinds_for(view), *(kind for kind in kinds if kind != "all")]
     names = list(dict.fromkeys(requested_kinds))
     if len(names) > 1 and out is not None and out.suffix:
         raise BadParameter(f"cannot write {len(names)} figures to the single file {out}: give --out a folder")
 
     options = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
     accepting_kinds = {choice: set(names) & set(list_kinds_accepting(choice)) for choice in options}
+    if len(split_axes(options.get("against"))) > 1:
+        accepting_kinds["against"] &= {"heatmap"}
+    if "at" in options and len(split_axes(options.get("against"))) != 1:
+        accepting_kinds["at"] -= {"regret", "ratio"}  # these then show every round
     saved = []
     omissions = []
     for name in names:

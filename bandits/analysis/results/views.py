@@ -18,14 +18,14 @@ from .pairs import MANY_PAIRS, comparisons
 from .records import Records
 from .references import select_contenders
 from .relabel import relabel_cells, round_cell_labels
-from .selection import choose
+from .selection import Names, choose
 
 
 class LogView(Records):
     """Records of agents or trials, from which paper tables and curves are made."""
 
-    def select(self, agents: Sequence[str] | None = None, environments: Sequence[str] | None = None) -> Self:
-        """Return the part of the log for some agents or environments, given by label or name.
+    def select(self, agents: Names | None = None, environments: Names | None = None) -> Self:
+        """Return the part of the log for some agents or environments, given by label, name or `Spec`.
 
         Raises:
             BadParameter: There is no agent or environment with this name.

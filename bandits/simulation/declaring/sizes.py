@@ -5,12 +5,12 @@ from __future__ import annotations
 import operator
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
 
-from ...errors import BadParameter
+from ...errors import BadParameter, warn_at_caller
 from .conversion import as_spec
 from .spec.fields import SpecKind
 from .specification import Spec
@@ -43,6 +43,11 @@ def make_log_spaced_rounds(horizon: int, count: int) -> tuple[int, ...]:
 
 def check_specs(kind: SpecKind, specs: Any, experiment: str) -> tuple[Spec, ...]:
     """Return the agents, environments or trials of an experiment as a tuple; a single one needs no list."""
+    if isinstance(specs, Mapping) and any(isinstance(value, Spec | type | Mapping) for value in specs.values()):
+        raise BadParameter(
+            f"{kind}s must be a list, got a dict, of which only the keys would play: write "
+            f"[{kind}(name, **parameters).named(title), ...]"
+        )
     if not isinstance(specs, Iterable) or isinstance(specs, str):
         specs = [specs]
     checked = tuple(as_spec(kind, spec) for spec in specs)
@@ -69,6 +74,14 @@ def check_integer(name: str, value: Any, low: int, high: int) -> int:
     if not is_integer or not low <= operator.index(value) <= high:
         raise BadParameter(f"{name} must be a whole number from {low} to {high}, got {value!r}")
     return operator.index(value)
+
+
+def read_flag(name: str, value: Any) -> Any:
+    """Return a truth value. A text such as "false", which would count as true, is False, with a warning."""
+    if isinstance(value, str) and value.strip().lower() in ("false", "no", "off", "none", "0"):
+        warn_at_caller(f"{name} is the text {value!r}, and is read as False: give True or False")
+        return False
+    return value
 
 
 def read_checkpoints(asked: Any) -> int | tuple[int, ...]:

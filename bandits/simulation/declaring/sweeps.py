@@ -142,28 +142,32 @@ def find_paths(spec: Spec, targets: Iterable[str]) -> dict[str, str]:
     return paths
 
 
-def _find_owner(spec: Spec, path: str) -> tuple[Spec, str]:
+def find_owner(spec: Spec, path: str) -> tuple[Spec, str]:
     """Return the nested specification that a path leads to, and the rest of the path."""
     name, dot, rest = path.partition(".")
     inner = spec.given.get(name)
     if dot and isinstance(inner, Spec):
-        return _find_owner(inner, rest)
+        return find_owner(inner, rest)
     return (spec, path)
+
+
+def list_merged_specs(specs: Sequence[Spec], targets: Sequence[str]) -> list[tuple[Spec, Spec]]:
+    """Return each specification that differs from an earlier one only in the targets, with that earlier one."""
+    firsts = _find_first_alike(specs, targets)
+    return [(spec, specs[first]) for i, (spec, first) in enumerate(zip(specs, firsts, strict=True)) if first != i]
 
 
 def drop_swept_duplicates(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
     """Drop each specification that differs from an earlier one only in parameters among the targets."""
+    return [specs[first] for first in dict.fromkeys(_find_first_alike(specs, targets))]
+
+
+def _find_first_alike(specs: Sequence[Spec], targets: Sequence[str]) -> list[int]:
     explicit_targets = [target for target in targets if not target.startswith("*.")]
-    seen_keys = set()
-    distinct = []
-    for spec in specs:
-        if paths := find_paths(spec, explicit_targets):
-            key = _hash_without(spec, paths.values())
-            if key in seen_keys:
-                continue
-            seen_keys.add(key)
-        distinct.append(spec)
-    return distinct
+    firsts: dict[Hashable, int] = {}
+    paths = (find_paths(spec, explicit_targets).values() for spec in specs)
+    keys = (_hash_without(spec, own) if own else i for i, (spec, own) in enumerate(zip(specs, paths, strict=True)))
+    return [firsts.setdefault(key, i) for i, key in enumerate(keys)]
 
 
 def _hash_without(spec: Spec, paths: Collection[str]) -> Hashable:
@@ -197,12 +201,12 @@ def write_row(row: Mapping[str, Any], specs: Sequence[Spec]) -> dict[str, Any]:
     for spec in specs:
         paths = find_paths(spec, row)
         for target, path in paths.items():
-            owner, parameter = _find_owner(spec, path)
+            owner, parameter = find_owner(spec, path)
             if owner.types.get(parameter):
                 data[target] = outline_value(row[target])
             elif has_labels(row[target]) and parameter in owner.given:  # the value is stored in the order of the arms
                 copy = spec.with_parameters(**{paths[other]: row[other] for other in paths})
-                data[target] = _find_owner(copy, path)[0].given[parameter]
+                data[target] = find_owner(copy, path)[0].given[parameter]
     return dict(to_json_data(data))
 
 
@@ -213,10 +217,15 @@ def should_play(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, 
     return all(any(_has_values(environment, row) and _has_values(agent, row) for row in rows) for rows in tied)
 
 
+def is_in_no_row(tied: Sequence[Rows], spec: Spec) -> bool:
+    """Return whether a joint sweep has no row with the values of an agent or environment, which thus never plays."""
+    return not all(any(_has_values(spec, row) for row in rows) for rows in tied)
+
+
 def _has_values(spec: Spec, row: Mapping[str, Any]) -> bool:
     """Return whether the given parameters of a specification agree with a row of a joint sweep."""
     for target, path in find_paths(spec, row).items():
-        owner, parameter = _find_owner(spec, path)
+        owner, parameter = find_owner(spec, path)
         if parameter not in owner.given:
             continue
         value = owner.given[parameter]

@@ -8,6 +8,7 @@ import json
 import keyword
 import math
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import singledispatch
@@ -194,7 +195,11 @@ def _parse_call(text: str, find: FindReceivers) -> tuple[str, dict[str, Any]] | 
     try:
         match parse(text):
             case ast.Call(func=ast.Name(id=name), args=[], keywords=keywords) if all(key.arg for key in keywords):
-                return name, {str(key.arg): read_literal(key.value, find(name, str(key.arg))) for key in keywords}
+                values = {str(key.arg): read_literal(key.value, find(name, str(key.arg))) for key in keywords}
+                if len(values) < len(keywords):
+                    repeated, _ = Counter(key.arg for key in keywords).most_common(1)[0]
+                    warn_at_caller(f"{name} is given {repeated} twice: only the last value is used")
+                return name, values
     except BadParameter:
         raise
     except (SyntaxError, TypeError, ValueError):

@@ -1,0 +1,176 @@
+"""Each thing that a user gives takes effect, or a message names it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from bandits import Experiment, agent, environment, register_agent, register_environment, simulate
+from bandits.cli.agent_names import choose_agents
+from bandits.cli.experiments import apply_changes, declare_from_options
+from bandits.cli.options import Changes
+from bandits.errors import BadParameter
+from bandits.scheduler.settings import Settings
+
+COINS = environment("bernoulli", means=[0.3, 0.6])
+STUDY = Experiment(name="study", environments=[COINS], agents=["ucb1", "uniform"], horizon=40, replications=2)
+SMALL = {"horizon": 20, "replications": 3}
+
+
+def change(experiment=STUDY, **options):
+    return apply_changes(experiment, Changes(**options), Settings())[0]
+
+
+def list_labels(specs):
+    return [spec.label for spec in specs]
+
+
+def test_option_adds_to_the_extras_of_a_study():
+    assert change(STUDY.replace(extras="pulls"), trace=True, pulls=True).extras == ("pulls", "trace")
+
+
+def test_registered_name_means_that_agent_and_another_word_selects_by_value():
+    study = STUDY.replace(agents=[agent("gossip", sticky="oracle"), agent("gossip", sticky="random")])
+
+    assert choose_agents(study, ["oracle"]).agents == (agent("oracle"),)
+    assert choose_agents(study, ["random"]).agents == study.agents[1:]
+
+
+@pytest.mark.parametrize("value", [agent("ucb1", c=0.1), {"c": 0.1}, int])
+def test_dict_of_agents_is_refused_but_other_dicts_play_their_keys(value):
+    with pytest.raises(BadParameter, match=r"\.named\(title\)"):
+        STUDY.replace(agents={"ucb1": value})
+    assert STUDY.replace(agents={"ucb1": "tab:red"}).agents == (agent("ucb1"),)
+
+
+def test_merging_names_the_lost_title():
+    titled = STUDY.replace(agents=[agent("ucb1", c=4).named("Bold"), agent("ucb1", c=0.5).named("Careful")])
+
+    with pytest.warns(UserWarning, match="Careful is left out"):
+        assert list_labels(titled.override("ucb1.c", 3).agents) == ["Bold(c=3)"]
+
+
+def test_merging_names_an_added_agent():
+    with pytest.warns(UserWarning, match=r"ucb1\(c=9\) is left out"):
+        change(agents=["+ucb1(c=9)"], sweep=["ucb1.c=[1,2]"])
+    with pytest.warns(UserWarning, match=r"ucb1\(c=9\) is left out"):
+        options = Changes(environment=[COINS.label], agents=["ucb1,ucb1(c=9)"], horizon=9, set_=["ucb1.c=1"])
+        apply_changes(*declare_from_options(options), Settings())
+
+
+def test_new_values_replace_a_sweep_without_a_warning():
+    swept = STUDY.replace(agents=[agent("ucb1").named("UCB")]).sweep("ucb1.c", [1, 2])
+
+    assert list_labels(change(swept, set_=["ucb1.c=3"]).agents) == ["UCB(c=3)"]
+
+
+def test_agent_in_no_row_of_a_joint_sweep_gets_a_warning():
+    joint = STUDY.sweep("bernoulli.delay,ucb1.c", [(1, 2), (3, 8)])
+
+    assert len(choose_agents(joint, ["ucb1(c=2)"]).cells()) == 1
+    with pytest.warns(UserWarning, match=r"ucb1\(c=0.1\) plays nowhere"):
+        choose_agents(joint, ["+ucb1(c=0.1)"]).cells()
+
+
+def test_every_beside_checkpoints_gets_a_warning_unless_an_option_replaces_them():
+    listed = STUDY.replace(checkpoints=[7, 13])
+
+    assert change(listed, every=20).cells()[0].checkpoints == (20, 40)
+    with pytest.warns(UserWarning, match="every=20 replaces the checkpoints"):
+        listed.replace(every=20).cells()
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"delay": "2", "set_": ["bernoulli.delay=20"]}, "--delay replaces the delay of .*delay=20"),
+        ({"missing": 0.1, "environment": ["gaussian(means=[0,1],missing=0.5)"]}, "--missing replaces"),
+        ({"trace": True, "checkpoints": 5}, "--trace records only the 5 checkpoints"),
+        ({"trace": True, "checkpoints": 200, "horizon": 300}, "the trace has every round"),
+        ({"agents": ["moss,ucb1(c=1,c=2)"]}, "ucb1 is given c twice"),
+    ],
+)
+def test_option_that_another_replaces_gets_a_warning(options, message):
+    with pytest.warns(UserWarning, match=message):
+        change(**options)
+
+
+def test_delay_option_replaces_the_delay_of_a_study_without_a_warning():
+    assert change(STUDY.override("bernoulli.delay", 20), delay="2").environments[0].given["delay"] == 2
+
+
+def test_text_false_does_not_shuffle_except_in_a_stored_run():
+    with pytest.warns(UserWarning, match="shuffle_arms is the text 'false'"):
+        assert STUDY.replace(shuffle_arms="false").shuffle_arms is False
+    assert Experiment.from_json(STUDY.as_json() | {"shuffle_arms": "false"}).shuffle_arms is True
+
+
+def test_parameter_goes_to_the_namesake_that_has_it():
+    @register_agent("paper")
+    class Agent:
+        def __init__(self, n_arms, c=1.0, sigma=1.0):
+            pass
+
+        def select_arm(self):
+            return 0
+
+        def update(self, arm, reward):
+            pass
+
+    @register_environment("paper")
+    class Environment:
+        n_arms = 2
+
+        def __init__(self, rng, gap=1.0, sigma=1.0):
+            pass
+
+        def step(self, arm):
+            return 0.0
+
+    study = STUDY.replace(agents=["paper"], environments=["paper"])
+
+    joint = study.sweep("paper.c,paper.gap", [(1, 2), (1, 3)])
+    assert [cell.label for cell in joint.cells()] == ["paper(c=1) on paper(gap=2)", "paper(c=1) on paper(gap=3)"]
+    with pytest.warns(UserWarning, match="paper.sigma changes both"):
+        study.override("paper.sigma", 2)
+
+
+def test_small_version_keeps_sweeps_and_overrides_but_also_its_own_values():
+    study = STUDY.replace(smoke={"agents": ["ucb1"], "environments": [COINS.with_parameters(means=[0, 1])]})
+
+    small = study.sweep("ucb1.c", [0.5, 1]).override("bernoulli.means", [0.1, 0.2, 0.3]).override("bernoulli.delay", 2)
+
+    assert list_labels(small.smoked().agents) == ["ucb1(c=0.5)", "ucb1(c=1)"]
+    assert list_labels(small.smoked().environments) == ["bernoulli(means=[0, 1], delay=2)"]
+
+
+def test_specification_selects_only_its_own_cells():
+    agents = [agent("ucb1"), agent("ucb1", c=0.5), agent("moss").named("M")]
+    log = simulate([COINS, "gaussian(means=[0,1])"], agents, **SMALL)
+
+    assert [log.select([spec]).agent_labels for spec in agents] == [["ucb1"], ["ucb1(c=0.5)"], ["M"]]
+    assert len(log.select(agents[1], [COINS]).cells) == 1
+    with pytest.raises(BadParameter, match="no agent of this run"):
+        log.select([agent("ucb1", c=7)])
+    with pytest.warns(UserWarning, match="bound is the text 'none'"):
+        log.plot(bound="none")
+
+
+def test_figure_against_an_inner_parameter_names_the_inner_agent():
+    graph = environment("gaussian_side_observations", means=[0.5, 0.3, 0.1, 0.2], graph="cycle")
+    learners = [agent("ucb1", c=0.5), agent("ucb1", c=4), agent("moss")]
+    log = simulate(graph, [agent("each_observation", learner=inner) for inner in learners], **SMALL)
+
+    assert "each_observation(learner=ucb1)" in log.table("agent.learner.c").to_markdown().replace("\\", "")
+    assert "each_observation" in log.pivot("agent.learner.c").index.get_level_values("agent")
+
+
+def test_analysis_names_a_lost_value_and_draws_each_kind(bandits):
+    cycle = "gaussian_side_observations(means=[1,0.5,0.1,0.3],graph=cycle)"
+    sizes = ["--horizon", 20, "--replications", 3, "--backend", "serial", "--pulls"]
+    bandits("run", "--environment", cycle, "--agents", "ucb_n", *sizes, "--out", "run")
+
+    assert "--at takes one value, got 5 and 10" in bandits("show", "run", "--at", 5, "--at", 10).err
+    assert bandits("plot", "run", "--kind", "all", "--kind", "graph", "--at", 10, "--out", "all").code == 0
+    assert {"regret.png", "distribution.png", "graph.png"} <= {file.name for file in Path("all").iterdir()}
