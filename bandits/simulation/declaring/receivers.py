@@ -86,7 +86,7 @@ def _evaluate_annotation(annotation: Any, target: Any) -> Any:
     """Evaluate one annotation by itself, so that another annotation that names an absent module does no harm."""
     while isinstance(target, partial):
         target = target.func
-    function = inspect.unwrap(target.__init__ if isinstance(target, type) else target)
+    function = inspect.unwrap(target.__init__ if inspect.isclass(target) else target)
     module = sys.modules.get(getattr(target, "__module__", ""))
     names = {**getattr(module, "__dict__", {}), **getattr(function, "__globals__", {})}
 
