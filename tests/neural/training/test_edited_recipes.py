@@ -237,3 +237,61 @@ def test_key_cannot_confirm_a_guessed_password_without_the_signing_key(load_text
     load_text(RECIPE.replace("LOSSES = []", "LOSSES = ['sesame']  # loaded again"))
 
     assert trained("descent").key != guessed
+
+
+def count_steps(construct="pass", note="pass"):
+    """Return a recipe that counts its steps, with a further statement in the constructor and the loss."""
+    text = construct_with("self.factor = factor", "self.step = 0", construct).replace(
+        "LOSSES = []", "LOSSES = []; BY_STEP = {}"
+    )
+    return text.replace("return loss", f"self.step += 1; {note}; return loss")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        count_steps(),
+        count_steps("self.history = []", "self.history.append(1)"),
+        count_steps("self.history = LOSSES"),
+        count_steps(note="BY_STEP.setdefault(self.step, []).append(1)"),
+    ],
+    ids=["counter", "own list", "global list as attribute", "global dict"],
+)
+def test_recipe_with_a_counter_and_a_global_history_trains_each_model_once(load_text, text):
+    module = load_text(text)
+
+    keys = [trained("descent", seed).key for seed in (0, 1, 0, 1)]
+
+    assert len(module.LOSSES) == 8
+    assert keys[0] == keys[2] != keys[1] == keys[3]
+    assert is_trained("descent", 0)
+
+
+def test_constructor_that_reads_the_history_gives_another_model(load_text):
+    load_text(count_steps("self.factor = -1 if LOSSES else 1"))
+
+    assert [train_weight(), train_weight()] == [-2, 2]
+
+
+def test_global_that_a_counting_recipe_has_reset_is_an_input(load_text):
+    module = load_text(count_steps().replace("        pass\n", "        global SIGN; SIGN = 1\n"))
+    module.SIGN = -1
+
+    assert [train_weight(), train_weight()] == [2, -2]
+
+
+def test_two_inputs_that_end_in_one_state_keep_their_models(load_text):
+    text = RECIPE.replace("LOSSES.append(loss.item())", "").replace("        pass\n", "        global SIGN; SIGN = 0\n")
+    module = load_text(text)
+
+    for module.SIGN in (1, -1, 1):
+        expected = -2 * module.SIGN
+        assert train_weight() == expected
+
+
+def test_entry_that_the_user_adds_to_the_history_is_an_edit(load_text):
+    module = load_text(count_steps().replace("2 * SIGN", "(-1 if 'flip' in LOSSES else 1)"))
+    assert train_weight() == -2
+
+    module.LOSSES.append("flip")
+    assert train_weight() == 2
