@@ -161,6 +161,29 @@ def test_captured_array_is_part_of_the_fingerprint():
     assert fingerprint(one) == fingerprint(make_adder(np.ones(2)))
 
 
+FIELDS = [("width", "f8"), ("prior", "f8")]
+RECORDS = np.zeros(1, FIELDS)
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        (RECORDS, np.zeros(1, FIELDS[::-1])),
+        (RECORDS, np.zeros(1, [("width", "i8"), ("prior", "f8")])),
+        (RECORDS, np.zeros(1, {"names": ["width", "prior"], "formats": ["f8", "f8"], "offsets": [8, 0]})),
+        (RECORDS, RECORDS.view(np.recarray)),
+        tuple(np.array([([x, 0],)], [("widths", "f8", 2)])[0] for x in (1.0, 1 + 1e-12)),
+        (np.ones((2, 2)), np.ones((2, 2), order="F")),
+    ],
+    ids=["names", "types", "offsets", "class", "digits of one record", "order in memory"],
+)
+def test_layout_of_a_captured_array_is_part_of_the_fingerprint(first, second):
+    def hash_reader(table):
+        return fingerprint(lambda: table)
+
+    assert hash_reader(first) == hash_reader(first.copy()) != hash_reader(second)
+
+
 def test_fingerprint_distinguishes_aliases_of_already_seen_functions():
     def make_function(third):
         def one(x):
