@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -133,6 +133,15 @@ def to_label(node: Any) -> str:
     if node is None:
         return ""
     return str(node).strip()
+
+
+def find_merged_names(labels: Mapping[Any, object]) -> tuple[Any, Any] | None:
+    """Return the first two names that have the same label, given the label of each name; None if all labels differ."""
+    first_names: dict[object, Any] = {}
+    for name, label in labels.items():
+        if (first := first_names.setdefault(label, name)) != name:
+            return first, name
+    return None
 
 
 def to_distinct_labels(index: Iterable[Any]) -> Labels | None:

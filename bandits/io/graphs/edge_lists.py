@@ -19,7 +19,7 @@ from ..tables.margins import Line
 from ..tables.matrices import Cells
 from ..tables.number_files import parse_cell
 from .end_columns import check_first_columns, find_end_columns, is_link_heading, join_heading
-from .graph import Graph, Nodes, from_labelled_edges, to_weight
+from .graph import Graph, Nodes, from_labelled_edges, to_weight, warn_of_merged_nodes
 
 Edge = tuple[str, str, float]
 
@@ -45,10 +45,12 @@ def read_edge_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
         check_first_columns(table, lines, weighted=weighted)
     source, target = ends or (0, 1)
     lines = _drop_thousands_points(table, lines, (source, target))
-    sources = _read_labels(table.name, lines, source)
-    targets = _read_labels(table.name, lines, target)
+    numerals: dict[str, str] = {}
+    sources = _read_labels(table.name, lines, source, numerals)
+    targets = _read_labels(table.name, lines, target, numerals)
     labels = dict.fromkeys([*sources, *targets])
     nodes.check_size(len(labels))  # before the slower work on a huge list
+    warn_of_merged_nodes(numerals, table.name, "if they are two nodes, begin every name with a letter")
     if table.in_file and len(labels) <= MOST_CHOICES and (twins := find_near_duplicates(labels)):
         warn_at_caller(f"{table.name} has {quote_cell(twins[0])} and {quote_cell(twins[1])}, which count as two nodes")
 
@@ -77,7 +79,7 @@ def read_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     kind = table.comments[0].lstrip("% \t").split()[0]
     lines = table.lines
     if kind == "bip":  # each side numbers its own nodes
-        sides = zip(lines, _read_labels(table.name, lines, 0), _read_labels(table.name, lines, 1), strict=True)
+        sides = zip(lines, *(_read_labels(table.name, lines, column, {}) for column in (0, 1)), strict=True)
         lines = [(r, [f"left {left}", f"right {right}", *row[2:]]) for (r, row), left, right in sides]
 
     header = ["source", "target", "weight"]
@@ -115,8 +117,11 @@ def _drop_thousands_points(table: Cells, lines: list[Line], ends: tuple[int, int
     ]
 
 
-def _read_labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
-    """Read the nodes in a column. Whole numbers lose the decimals that ``numpy.savetxt`` and spreadsheets add."""
+def _read_labels(name: str, lines: Sequence[Line], column: int, numerals: dict[str, str]) -> list[str]:
+    """Read the nodes in a column. Whole numbers lose the decimals that ``numpy.savetxt`` and spreadsheets add.
+
+    They also lose leading zeros. ``numerals`` collects the label of each cell that has only digits.
+    """
     cells = [to_label(_get_cell(row, column)) for _, row in lines]
     normalised = {}
     for cell in dict.fromkeys(cells):
@@ -124,7 +129,7 @@ def _read_labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
             row_number = lines[cells.index(cell)][0]
             raise ValueError(f"{name}: row {row_number}, column {column + 1} is empty, expected a node")
         if cell.isdecimal():
-            normalised[cell] = cell.lstrip("0") or "0"
+            normalised[cell] = numerals[cell] = cell.lstrip("0") or "0"
         else:
             normalised[cell] = normalise_number(cell)
     return [normalised[cell] for cell in cells]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 from numbers import Real
@@ -11,7 +11,8 @@ from typing import Any, Literal
 
 import numpy as np
 
-from ...labels.matching import make_number_labels, sort_labels, to_names
+from ...errors import warn_at_caller
+from ...labels.matching import find_merged_names, make_number_labels, sort_labels, to_names
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...text.wording import count
 
@@ -78,6 +79,12 @@ class Graph:
         """The names of the nodes, or else their numbers as texts."""
         return self.names or make_number_labels(self.n)
 
+    @property
+    def has_parallel_edges(self) -> bool:
+        """Whether two edges with different weights have the same source and the same target."""
+        edges = set(self.edges())
+        return len(edges) > len({edge[:2] for edge in edges})
+
     def edges(self) -> list[tuple[int, int, float]]:
         """Return source, target and weight of each edge."""
         return list(zip(*self.ends.T.tolist(), self.weights.tolist(), strict=True))
@@ -127,6 +134,12 @@ def from_labelled_edges(
     weights = np.array([edge[2] for edge in edges], dtype=np.float64)
     graph = Graph(len(labels), numbers, weights, directed, form, to_names(labels), lists_nodes=node_labels is not None)
     return graph.with_source_order(distinct) if graph.lists_nodes else graph
+
+
+def warn_of_merged_nodes(labels: Mapping[Any, str], source: str, remedy: str) -> None:
+    """Warn if two names in a source have become one node. ``labels`` has the label of each name as it was written."""
+    if merged := find_merged_names(labels):
+        warn_at_caller(f"{source} has {merged[0]!r:.60} and {merged[1]!r:.60}, which count as one node: {remedy}")
 
 
 def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) -> Graph:

@@ -199,6 +199,8 @@ def split_labels_off(table: Cells, size: int | None) -> Cells:
     overlap = is_left_unique and bool(set(top_row[1:]) & set(left_column[1:]))
 
     if top_row[0] == "":
+        are_names = same_labels and 2 * sum(map(is_word, top_row)) > sum(map(bool, top_row))  # one may be empty
+        has_names = has_names or are_names
         has_index = has_names or (_is_range(top_row[1:]) and _is_range(left_column[1:]) and len(left_column) > 2)
         if same_labels and not has_index and size is None:
             raise ValueError(

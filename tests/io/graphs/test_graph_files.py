@@ -12,6 +12,8 @@ from pathlib import Path
 import networkx as nx
 import pytest
 
+from bandits import Streams, environment
+from bandits.errors import BadParameter
 from bandits.io.graphs import archives
 from bandits.io.graphs.graph import Nodes
 from bandits.io.graphs.read import read_graph
@@ -218,3 +220,97 @@ def test_count_of_edges_adds_no_isolated_nodes():
 def test_row_with_a_stray_cell_is_named_by_line(content):
     with pytest.raises(ValueError, match=r"line 3 has \d cells? "):
         read_content(content)
+
+
+@pytest.mark.parametrize(
+    "attributes",
+    [
+        'xmlns="http://www.gexf.net/1.3" version="1.3"',
+        "xmlns:viz=\"http://www.gexf.net/1.3/viz\"\n  xmlns='http://gexf.net/1.2'",
+        'xmlns="http://gexf.net/1.3"',
+        'xmlns="http://www.gexf.net/1.1draft"',
+        'xmlns:viz="http://gexf.net/1.3/viz" version="1.0"',
+    ],
+)
+def test_gexf_is_read_in_every_namespace(attributes):
+    nodes = '<nodes><node id="0" label="oak"/><node id="1" label="elm"/></nodes>'
+    edges = '<edges><edge id="0" source="1" target="0" weight="2"/></edges>'
+
+    graph = read_content(f'<gexf {attributes}><graph defaultedgetype="directed">{nodes}{edges}</graph></gexf>')
+
+    assert format_graph(graph) == "oak elm: elm>oak=2"
+
+
+@pytest.mark.filterwarnings("error")
+def test_nodes_that_differ_by_leading_zeros_get_a_warning_with_a_remedy():
+    with pytest.warns(UserWarning, match="'0' and '00', which count as one node: .* begin every name with a letter"):
+        assert format_graph(read_content("source,target\n0,1\n1,00\n")) == "0 1: 0-1"
+
+    assert format_graph(read_content("source,target\nn0,n1\nn1,n00\n")) == "n0 n1 n00: n0-n1 n1-n00"
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("rows", ["0,1.0\n1,2.0\n", "00,01\n01,02\n", "0, 1\n1, 2\n"])
+def test_usual_spellings_of_one_node_get_no_warning(rows):
+    assert format_graph(read_content(f"source,target\n{rows}")) == "0 1 2: 0-1 1-2"
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("write", [nx.write_graphml, nx.write_gexf, nx.write_pajek])
+def test_nodes_that_differ_by_a_blank_get_a_warning_with_a_remedy(write):
+    write(nx.path_graph(["mill", "ford", "mill "]), "file")
+    with pytest.warns(UserWarning, match="'mill' and 'mill ', which count as one node: .* rename one of them"):
+        assert read_graph("file", ARMS).n == 2
+
+    assert read_content(Path("file").read_text().replace('"mill "', '"old mill"')).n == 3
+
+
+@pytest.mark.parametrize(
+    ("rows", "expected"),
+    [
+        ([("server", 0), ("server", 1)], "server 0 1: server-0 server-1"),
+        ([(0, "hub", 2), (1, "hub", 3)], "0 hub 1: 0-hub=2 hub-1=3"),
+        ([("root", 0), (0, 1), (1, 2)], "root 0 1 2: 0-1 1-2 root-0"),
+    ],
+)
+def test_edges_may_join_names_and_numbers(rows, expected):
+    assert format_graph(read_graph(rows, ARMS)) == expected
+
+
+def test_file_may_join_a_named_hub_and_numbers():
+    assert format_graph(read_content("server,0\nserver,1\n")) == "server 0 1: server-0 server-1"
+
+
+def test_labels_of_rows_and_missing_cells_are_no_nodes():
+    for rows in ([["a", 0, 1], ["b", 1, 0]], [[0, 1], [1, "NA"], [2, "NA"]]):
+        with pytest.raises(ValueError, match="is not a number"):
+            read_graph(rows, ARMS)
+
+
+@pytest.mark.parametrize("name", ["", "7"])
+def test_matrix_may_have_a_label_that_is_no_word(name):
+    graph = read_content(f",{name},ant,bee\n{name},0,2,0\nant,2,0,1\nbee,0,1,0\n")
+
+    assert format_graph(graph) == f"{name} ant bee: {name}-ant=2 ant-bee"
+
+
+def declare_weighted(text, weights):
+    Path("links.csv").write_text(text)
+    if weights == "probability":
+        return environment("gaussian_side_observations", graph="links.csv", weights=weights).build(Streams(0, 1))
+    return environment("collaborative", network="links.csv", means=[0.6, 0.4], weights=weights).build(Streams(0, 1))
+
+
+@pytest.mark.parametrize("weights", ["strength", "probability"])
+def test_direction_is_advised_only_if_it_tells_the_weights_apart(weights):
+    links = "source,target,weight\n0,1,0.3\n1,2,0.2\n2,0,0.5\n"
+
+    with pytest.raises(BadParameter, match=r"Merge the rows|Keep one") as refusal:
+        declare_weighted(links + "0,1,0.4\n", weights)
+    assert "directed" not in str(refusal.value)
+    with pytest.raises(BadParameter, match="'# directed'"):
+        declare_weighted(links + "1,0,0.4\n", weights)
+
+    for remedy in [(links, weights), (links + "0,1,0.4\n", "ignore"), (f"# directed\n{links}1,0,0.4\n", weights)]:
+        problem = declare_weighted(*remedy).problem
+        assert (problem.n_learners or problem.n_arms) == 3
