@@ -149,3 +149,18 @@ def test_progress_is_shown_only_on_a_terminal(monkeypatch, terminal):
 def test_invalid_arguments_of_simulate_are_refused(arguments, message):
     with pytest.raises(BadParameter, match=message):
         simulate(**arguments)
+
+
+def test_remark_on_zero_regret_has_a_check_for_arms_that_cannot_be_shuffled():
+    class FirstArm:
+        def select_arm(self):
+            return 0
+
+        def update(self, arm, reward):
+            pass
+
+    def play(means):
+        return simulate(environment("gaussian", means=means, sd=[1, 2]), FirstArm, horizon=10, replications=2)
+
+    assert "reorder the arms so that another arm is the best" in repr(play([1, 0]))
+    assert play([0, 1]).summary()["regret"].item() == 10

@@ -123,11 +123,17 @@ def build_page(
     return document(record.name, join_html(body, "\n"), data)
 
 
+def _format_range(counts: Sequence[int], noun: str) -> str:
+    """Return "160 rounds", or "40 to 160 rounds" if the counts differ."""
+    largest = count(max(counts), noun)
+    return largest if min(counts) == max(counts) else f"{min(counts):,} to {largest}"
+
+
 def _render_header(log: Log, record: RunRecord, environments: Sequence[str], headline: str) -> Html:
     """Return the header: the winner, the size of the run, and the toolbar."""
     logged_cells = expand_instances(log.cells)
-    replications = max(cell.replications for cell in logged_cells)
-    horizon = max(cell.horizon for cell in logged_cells)
+    replications = _format_range([cell.replications for cell in logged_cells], "replication")
+    rounds = _format_range([cell.horizon for cell in logged_cells], "round")
     problems = count(len(environments), "environment")
     if any(cell.instances for cell in log.cells):
         problems = f"{count(len(group_by_environment(logged_cells)), 'instance')} averaged into {problems}"
@@ -141,8 +147,7 @@ def _render_header(log: Log, record: RunRecord, environments: Sequence[str], hea
     top = header(
         record,
         headline,
-        f"{count(replications, 'replication')} of {count(horizon, 'round')}, "
-        f"{count(len(log.agent_labels), 'agent')}, {problems}",
+        f"{replications} of {rounds}, {count(len(log.agent_labels), 'agent')}, {problems}",
         navigation,
         Html("<noscript><p class=warning>The curves need JavaScript; ‘bandits plot’ draws them, too.</p></noscript>"),
     )

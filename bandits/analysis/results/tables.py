@@ -229,7 +229,8 @@ def note_zero_regret(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     agents = dict.fromkeys(cell.agent for cell in cells if cell.key in zero_regret_keys and not _is_oracle(cell))
     line = (
         f"No regret at all: {', '.join(agents)}. This also happens if an agent always plays the same arm, and "
-        "that arm is the best. To check, run with --shuffle-arms (in Python: shuffle_arms=True)."
+        "that arm is the best. To check, reorder the arms so that another arm is the best. Where the environment "
+        "supports it, --shuffle-arms (in Python: shuffle_arms) does that."
     )
     return [line] if agents else []
 

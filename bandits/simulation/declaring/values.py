@@ -134,7 +134,7 @@ def format_for_label(value: Any) -> str:
         return repr(value).removesuffix(".0")
     if isinstance(value, list):
         widths = {len(row) if isinstance(row, list) else 0 for row in value}
-        if len(widths) == 1 and max(widths) > 4:
+        if len(value) > 1 and len(widths) == 1 and max(widths) > 4:  # "[1 x 17]" would read as 17 ones
             return f"[{len(value)} x {max(widths)}]"
         items = [*value[:2], "...", value[-1]] if len(value) > 4 else value
         return "[" + ", ".join(map(format_for_label, items)) + "]"

@@ -192,3 +192,14 @@ def test_method_of_a_library_states_its_default_beside_a_swept_method(bandits):
     assert bandits("run", "fine_tune", *methods, *short, "--replications", 2, "--workers", 1, "--out", "run").code == 0
     (dora,) = [label for _, label in load("run").table("r", column="loss").rows if label.startswith("dora")]
     assert dora.endswith("r=8)")
+
+
+def test_header_of_a_joint_report_has_the_ranges_of_its_runs(tmp_path, bandits):
+    for name, horizon, replications in (("a", 4, 2), ("b", 16, 3)):
+        study = Experiment(
+            name=name, environments=[COINS], agents=["later"], horizon=horizon, replications=replications
+        )
+        run(study, tmp_path / name, settings=Settings(debug=True))
+
+    assert bandits("report", "a", "b").code == 0
+    assert "2 to 3 replications of 4 to 16 rounds" in (tmp_path / "a/together/report.html").read_text(encoding="utf-8")

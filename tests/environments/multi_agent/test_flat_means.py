@@ -47,3 +47,10 @@ def test_resolve_of_a_subclass_gets_its_flat_means_as_given():
     team = environment(MirroredByResolve, means=[0.9, 0.6], n_learners=2).build(Streams(0, 2))
 
     assert team.means.tolist() == [[0.9, 0.6], [0.6, 0.9]]
+
+
+def test_label_shows_the_means_of_one_bandit():
+    team = environment("collaborative", means=[1.0] + [0.8] * 16, n_learners=3)
+    team.build(Streams(0, 1))
+
+    assert "means=[[1, 0.8, ..., 0.8]]" in team.label

@@ -16,6 +16,7 @@ from bandits import (
     environment,
     external_optimiser,
     register_environment,
+    simulate,
     step_through,
 )
 from bandits.errors import BindingWarning
@@ -313,3 +314,30 @@ def test_rule_alone_binds_listed_names(cls, form):
 
     assert by_rule.methods == reading.methods
     assert all(role == name for method in by_rule.methods.values() for role, name in method.call.names.items())
+
+
+def test_learner_that_follows_the_advice_gets_the_horizon():
+    horizons = set()
+
+    class WithDefault:
+        def __init__(self, view, horizon=1000):
+            horizons.add(view.horizon)
+
+        def act(self, t):
+            return 0
+
+        def update(self, arm, reward):
+            pass
+
+    class AsAdvised(WithDefault):
+        uses_horizon = True
+
+        def __init__(self, view):
+            horizons.add(view.horizon)
+
+    team = environment("collaborative", n_learners=2, means=[0.4, 0.6])
+    with pytest.warns(UserWarning, match="set uses_horizon = True in the class, and read view.horizon"):
+        simulate(team, WithDefault, horizon=7, replications=2)
+    simulate(team, AsAdvised, horizon=7, replications=2)
+
+    assert horizons == {None, 7}

@@ -92,6 +92,8 @@ def _list_constructor_exceptions(binding: Reading, instance: object, unoffered: 
         name = parameter.name
         if name in listed and name not in binding.given and not is_required(parameter):
             remedy = f"read view.{name}" if binding.form == "learner" else "remove the default"
+            if binding.form == "learner" and name == "horizon":
+                remedy = f"set uses_horizon = True in the class, and {remedy}"
             yield (
                 f"'{name}' of {format_signature(binding.make)} keeps its default {parameter.default!r:.40}. For the "
                 f"run's value, {remedy}; for your own value, pass {name}=..."
