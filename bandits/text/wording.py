@@ -42,10 +42,10 @@ def join_names(names: Sequence[str], last: str) -> str:
     return f"{', '.join(names[:-1])} {last} {names[-1]}"
 
 
-def join_first_names(names: Sequence[str], last: str, rest: str = "more") -> str:
+def join_first_names(names: Sequence[str], last: str, rest: str = "more", most: int = MOST_NAMED) -> str:
     """Join names as `join_names` does, but abbreviate a long list: "a, b, c and 9 more"."""
-    if len(names) > MOST_NAMED:
-        names = [*names[: MOST_NAMED - 1], f"{len(names) - MOST_NAMED + 1} {rest}"]
+    if len(names) > most:
+        names = [*names[: most - 1], f"{len(names) - most + 1} {rest}"]
     return join_names(names, last)
 
 

@@ -238,7 +238,7 @@ def is_id(table: Table, name: str) -> bool:
     if column.dtype.kind not in "iu" or is_yes_no(column):
         return False
     counts = column.value_counts()
-    is_consecutive = counts.nunique() == 1 and column.max() - column.min() + 1 == len(counts) > MAX_CODES
+    is_consecutive = counts.nunique() == 1 and int(column.max()) - int(column.min()) + 1 == len(counts) > MAX_CODES
     is_named_id = names.IDENTIFIER.search(normalise_heading(name))
     return bool(is_named_id or is_consecutive or (column.is_unique and len(column) > 1000))
 

@@ -7,6 +7,8 @@ from typing import Any
 
 import numpy as np
 
+from ...errors import warn_at_caller
+from ...io.tables.identifiers import describe_merged_ids
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray
 from ...text.wording import join_names
@@ -206,4 +208,9 @@ def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading)
         label_columns = [name for name in list_unused_columns(table, columns) if name in table.labels]
         labels += [name for name in label_columns if table.as_written(name).nunique() > table.frame[name].nunique()]
     frame = table.frame.assign(**{name: table.as_written(name) for name in labels})
-    return Rows(replace_frame(table, frame), columns, reading=reading)
+    table = replace_frame(table, frame)
+
+    warnings = [warning for name in labels if (warning := describe_merged_ids(table, name))]
+    for warning in warnings:
+        warn_at_caller(warning)
+    return Rows(table, columns, reading=reading, warnings=warnings)

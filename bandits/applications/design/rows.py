@@ -29,6 +29,7 @@ class Rows:
         notes: What was assumed or left out, a sentence each.
         reading: What the user said about the table.
         doubts: Other readings that may be right.
+        warnings: What may have been misread, a sentence each.
     """
 
     table: Table
@@ -37,6 +38,7 @@ class Rows:
     notes: list[str] = field(default_factory=list)
     reading: Reading = field(default_factory=Reading)
     doubts: list[Doubt] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
 
     @property
     def outcome(self) -> str:

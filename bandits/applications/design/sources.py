@@ -10,8 +10,9 @@ from ...errors import BadParameter
 from ...io.tables.files import content_of, read_table
 from ...io.tables.first_line import find_doubtful_names, looks_like_prices
 from ...io.tables.frames import is_frame
+from ...io.tables.identifiers import has_rounded_ids
 from ...io.tables.sheets import read_sheets
-from ...io.tables.table import Table
+from ...io.tables.table import Table, as_text
 from ...text.wording import join_first_names
 from .columns import LIKELY, variant_evidence
 
@@ -102,4 +103,9 @@ def _stack_tables(tables: Mapping[str, Table], source: str, name: str) -> Table:
         column: pd.concat([table.as_written(column) for table in tables.values()], ignore_index=True)
         for column in first.written
     }
-    return Table(name, frame, tuple(remarks), written)
+    labels = {}
+    for column in [column for column in first.frame if has_rounded_ids(frame[column])]:
+        parts = [table.as_written(column) for table in tables.values()]
+        if not any(map(has_rounded_ids, parts)):  # the tables still have all digits
+            labels[column] = pd.Series([as_text(x) if pd.notna(x) else None for part in parts for x in part]).copy
+    return Table(name, frame, tuple(remarks), written, labels=labels)

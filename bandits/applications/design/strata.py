@@ -209,7 +209,7 @@ def _is_clock(column: Any) -> bool:
     if not is_number(column) or column.nunique() <= MAX_CODES:
         return False
     is_ordered = column.is_monotonic_increasing or column.is_monotonic_decreasing
-    return bool(is_ordered or column.min() > CLOCK_OFFSET * (column.max() - column.min()))
+    return bool(is_ordered or column.min() > CLOCK_OFFSET * (float(column.max()) - float(column.min())))
 
 
 def _was_numbered_after_sorting(column: Any, levels: IntArray, variant: IntArray) -> bool:

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from functools import partial
 from typing import Any
 
 import numpy as np
@@ -14,9 +13,9 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.alignment import get_index
 from ...io.tables.file_formats.logs import tabulate_feedback
-from ...io.tables.files import is_file, read_log_table, read_nested_columns
+from ...io.tables.files import is_file, read_log_table
 from ...io.tables.frames import convert_to_pandas, is_frame
-from ...io.tables.nested import flatten_columns, list_nested_columns, remove_fields
+from ...io.tables.nested import flatten_columns, list_nested_columns
 from ...io.tables.sparse_files import has_events, read_events
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray, IntArray
@@ -27,6 +26,7 @@ from ..design.design import Design
 from ..design.questions import Reading
 from ..serving.policy import Policy
 from .log_design import ask_for_action, check_roles, list_parameter_changes, log_design
+from .records import Records
 
 
 @dataclass(frozen=True, eq=False)
@@ -45,7 +45,7 @@ class FixedLog:
         kept: Indices of the rows that remain, if strata drop some. ``about`` and ``feedback`` cover only these rows.
         index: The index of the user's pandas frame; None for any other log.
         is_shuffled: Whether the arms of each pool are in another order than in the file.
-        read_records: Returns the records of each nested column, without the arm, the reward and the propensity.
+        records: The records of the nested columns; None if no column was flattened.
     """
 
     about: Mapping[str, Any]
@@ -59,7 +59,7 @@ class FixedLog:
     kept: IntArray | None = None
     index: Any = None
     is_shuffled: bool = False
-    read_records: Callable[[], dict[str, list[Any]]] = dict
+    records: Records | None = None
 
     @property
     def arms(self) -> list[str]:
@@ -166,13 +166,8 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     contexts = table.matrix(names) if (names := _list_context_columns(rows)) else None
     log = FixedLog(about, feedback, rows, raw, contexts, numbered, table, index=get_index(data))
     if not table.schema.omits_zeros and any("." in name for name in table.frame):  # else nothing was flattened
-        log = replace(log, read_records=partial(_read_records, data, parameters.get("decimal"), roles))
+        log = replace(log, records=Records(data, parameters.get("decimal"), table, tuple(roles)))
     return log if events is None else replace(log, contexts=events.rows, is_shuffled=events.is_shuffled)
-
-
-def _read_records(data: Any, decimal: str | None, roles: list[str]) -> dict[str, list[Any]]:
-    columns = {str(name): cells.to_numpy(na_value=None) for name, cells in read_nested_columns(data, decimal).items()}
-    return {name: [remove_fields(x, name, roles) for x in columns[name]] for name in columns if name not in roles}
 
 
 def _holds_codes(table: Table, name: str) -> bool:
@@ -214,7 +209,7 @@ def _load_summary_and_arrays(parameters: Mapping[str, Any]) -> tuple[dict[str, A
 
 def _hide_cache_name(text: str, spec: Spec, parameters: Mapping[str, Any]) -> str:
     """Replace a data frame's cache name in a message by "the table"."""
-    if is_frame(parameters["data"]):
+    if is_frame(parameters["data"]) and isinstance(spec.given["data"], str):  # else the frame could not be cached
         return text.replace(spec.given["data"], "the table")
     return text
 

@@ -22,6 +22,8 @@ from .policy_value import PolicyValue, list_caveats
 from .reward_model import cross_fit_rewards
 from .targets import Target, build_target
 
+MOST_LEFT_OUT = 20  # columns that a remark names
+
 
 def evaluate_policy(
     policy: Any,
@@ -137,6 +139,8 @@ def _evaluate_target(target: Target, log: FixedLog, model: Any, folds: int, leve
 
     notes = [f"{note[0].upper()}{note[1:]}." for note in log.design.rows.notes] if log.design else []
     features_remark = f"Features of the reward model: {join_first_names(log.about['features'] or ['none'], 'and')}."
+    if left_out := log.about["left_out"]:
+        features_remark += f" Left out: {join_first_names(left_out, 'and', most=MOST_LEFT_OUT)}."
     caveats = list_caveats(estimates, log, never_shown)
     remarks = tuple(filter(None, [*caveats, *target.remarks, log.about["note"], *notes, features_remark]))
     return PolicyValue(**vars(estimates), reward=log.about["reward"], rows=len(reward), level=level, remarks=remarks)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Sized
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,6 @@ import numpy as np
 from ...errors import BadParameter, warn_at_caller
 from ...io.tables.alignment import align_rows, get_index
 from ...io.tables.frames import convert_to_pandas, is_frame
-from ...io.tables.nested import list_fields
 from ...io.tables.sparse_columns import SparseColumn
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import SparseRows, is_scipy
@@ -23,6 +23,7 @@ from ..serving.arms import make_absent_masks
 from ..serving.names import ArmNames
 from ..serving.policy import Policy
 from .fixed_log import FixedLog
+from .records import Records, list_paths
 
 TOTAL_DRAWS = 300_000  # simulated choices for all rows together, by default
 DRAWS_PER_ROW = 3, 100  # default minimum and maximum of simulated choices per row
@@ -105,29 +106,50 @@ def build_target(
     return target
 
 
-class _Row(dict[str, Any]):
-    """A row for a user's rule. Missing sparse columns are 0. Nested ``records`` can be looked up, but are no keys."""
+@dataclass(frozen=True)
+class _Columns:
+    """The columns of a log, which all rows of a rule share.
 
-    def __init__(
-        self, cells: Mapping[str, Any], sparse: Mapping[str, SparseColumn], records: dict[str, Any], is_cached: bool
-    ) -> None:
+    Attributes:
+        dense: The names that every row has as keys.
+        sparse: The columns that are 0 where a row lacks them.
+        records: The nested records, if any.
+        lost_records: The names of the records that a declaration has dropped when it cached a data frame.
+    """
+
+    dense: set[str]
+    sparse: Mapping[str, SparseColumn]
+    records: Records | None
+    lost_records: set[str]
+
+
+class _Row(dict[str, Any]):
+    """A row for a user's rule. Missing sparse columns are 0. Nested records can be looked up, but are no keys."""
+
+    def __init__(self, cells: Mapping[str, Any], columns: _Columns, number: int) -> None:
         super().__init__(cells)
-        self._sparse = sparse
-        self._records = records
-        self._is_cached = is_cached  # a declaration caches a data frame without its records
+        self._columns = columns
+        self._number = number
+
+    @cached_property
+    def _records(self) -> dict[str, Any]:
+        fields = self._columns.records.read_row(self._number) if self._columns.records else {}
+        return {name: cell for name, cell in fields.items() if name not in self._columns.dense}
 
     def __contains__(self, name: Any) -> bool:
-        is_key = super().__contains__(name)
-        if self._is_cached and not is_key and any(key.startswith(f"{name}.") for key in self):
+        if super().__contains__(name):
+            return True
+        if name in self._columns.lost_records:
             warn_at_caller(f"the declared frame has only the fields of {name!r}: read these, or pass the frame as log")
-        return is_key or self._records.get(name) is not None
+        records = self._columns.records
+        return records is not None and records.may_have(name) and self._records.get(name) is not None
 
     def get(self, name: str, default: Any = None, /) -> Any:
-        return self[name] if name in self or name in self._sparse else default
+        return self[name] if name in self or name in self._columns.sparse else default
 
     def __missing__(self, name: str) -> Any:
-        if name in self._sparse:
-            return self._sparse[name].cell(0.0)
+        if name in self._columns.sparse:
+            return self._columns.sparse[name].cell(0.0)
         if name in self._records:
             return self._records[name]
         columns = join_first_names([*map(repr, self)] or ["nothing"], "and")
@@ -136,12 +158,11 @@ class _Row(dict[str, Any]):
 
 def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
-    columns = log.read_records()
+    dense = set(log.raw.columns)
     is_cached = log.numbered and log.table is not None and not Path(log.table.name).expanduser().exists()
-    rows = []
-    for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows)):
-        fields = list_fields({name: column[i] for name, column in columns.items()})
-        rows.append(_Row(cells, sparse, {name: cell for name, cell in fields if name not in cells}, is_cached))
+    columns = _Columns(dense, sparse, log.records, list_paths(dense) - dense if is_cached else set())
+
+    rows = [_Row(cells, columns, i) for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows))]
     for name, column in sparse.items():
         for row, value in zip(column.rows.tolist(), column.values.tolist(), strict=True):
             rows[row][name] = column.cell(value)

@@ -20,13 +20,16 @@ def is_frame(data: object) -> bool:
     return hasattr(data, "__arrow_c_stream__")
 
 
-def convert_to_pandas(data: Any) -> pd.DataFrame:
-    """Convert a data frame to pandas. A named index becomes a column, and any other index is dropped."""
+def convert_to_pandas(data: Any, *, exact: bool = False) -> pd.DataFrame:
+    """Convert a data frame to pandas. A named index becomes a column, and any other index is dropped.
+
+    With ``exact``, whole numbers beside gaps do not become floats.
+    """
     import pandas as pd
     import pyarrow as pa
 
     if not isinstance(data, pd.DataFrame):
-        return pa.table(data).to_pandas()
+        return pa.table(data).to_pandas(integer_object_nulls=exact)
     has_named_index = any(name is not None for name in data.index.names)
     return data.reset_index(drop=not has_named_index)
 
@@ -38,6 +41,11 @@ def _as_arrow(data: Any) -> bytes:
 
     frame = convert_to_pandas(data)
     frame = frame.set_axis(map(str, frame.columns), axis=1)
+    if frame.columns.has_duplicates:
+        raise ValueError(
+            f"the data frame has several columns called '{frame.columns[frame.columns.duplicated()][0]}': rename them, "
+            "or keep the first with frame.loc[:, ~frame.columns.duplicated()]"
+        )
     for name, column in frame.items():
         if isinstance(column.dtype, pd.SparseDtype):
             frame[name] = column.sparse.to_dense()

@@ -62,6 +62,7 @@ class Table:
         labels: For numeric columns parsed from text, a function that recovers the text for `as_written` on demand.
         schema: Roles of columns that the file declares.
         sparse: Further columns, which are 0 in most rows, and which `with_columns` moves into the frame.
+        read_exact: Reads the uncleaned frame again, with whole numbers that stay whole beside gaps; or None.
     """
 
     name: str
@@ -73,6 +74,7 @@ class Table:
     labels: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
     schema: Schema = field(default_factory=Schema)
     sparse: Mapping[str, SparseColumn] = field(default_factory=dict)
+    read_exact: Callable[[], Any] | None = None
 
     def __len__(self) -> int:
         return len(self.frame)
@@ -185,11 +187,11 @@ class Table:
         return self.column(name)
 
     def warn_of_json(self, name: str) -> None:
-        """Warn if most cells of a column are JSON objects or Python's dicts, which are read as texts."""
+        """Warn if most cells of a column are JSON objects or Python's dicts, which are read as texts, and differ."""
         texts = [cell.replace(" ", "") for cell in self.column(name).dropna()[:SAMPLE_CELLS] if isinstance(cell, str)]
         quotes = "\"'" if ".csv" in self.name.lower() else '"'  # a data frame's dicts become texts only on request
         objects = [text for text in texts if re.match(rf"\{{\s*([{quotes}]).*\1:", text)]
-        if 2 * len(objects) > len(texts) - texts.count("{}"):
+        if 2 * len(objects) > len(texts) - texts.count("{}") and self.column(name).dropna().astype(str).nunique() > 1:
             kind, parse = ("dicts", "ast.literal_eval") if objects[0][1] == "'" else ("JSON objects", "json.loads")
             warn_at_caller(
                 f"column {name!r} holds {kind} as texts, which count as categories or ids, or are left out: to use "

@@ -29,6 +29,7 @@ MAX_WORDS = 20  # distinct values of a categorical feature
 YEAR = 360  # days
 MAX_FEATURES = 10  # limit on default features: linear agents take time quadratic in the number of features
 _MOST_NAMED = 20  # columns in a note or warning
+_OUTCOME_RECORDS = OUTCOME | {"outcome", "outcomes", "result", "results", "response", "feedback", "rewards"}
 
 FeatureNames = Sequence[str] | Literal["all"] | None
 
@@ -76,12 +77,17 @@ def select_features(
 
 
 def warn_of_outcomes(log: Table, used: Iterable[str], reward: str, requested: Iterable[str] | None) -> None:
-    """Warn of each feature in the reward's record that is named like an outcome, unless the user has listed it."""
+    """Warn of each feature that is named like an outcome, in the reward's record or in a record that is named so, too.
+
+    A feature that the user has listed gets no warning.
+    """
     record = log.find(reward).rpartition(".")[0]
-    listed = {*map(match_key, requested or ())} - {match_key(record)}
+    listed = {match_key(name) for name in requested or () if to_snake_case(name) not in _OUTCOME_RECORDS}
+    listed.discard(match_key(record))
     for name in used:
         parent, _, field = name.rpartition(".")
-        is_outcome = name.startswith(f"{record}.") and to_snake_case(field) in OUTCOME | PROPENSITY
+        is_later = name.startswith(f"{record}.") or not _OUTCOME_RECORDS.isdisjoint(to_snake_case(parent).split("."))
+        is_outcome = is_later and to_snake_case(field) in OUTCOME | PROPENSITY
         if is_outcome and listed.isdisjoint([match_key(name), match_key(parent)]):
             warn_at_caller(
                 f"column '{name}' is a feature, but seems to be known only after the choice, like the reward "
@@ -208,7 +214,7 @@ def explain_exclusion(
     if column.isna().all():
         return "empty"
     if is_lists(column):
-        return None if takes_all else "a list in every row: name it with --features to use its numbers"
+        return None if takes_all else "a list in every row: name it in features to use its numbers"
     if _leaks_reward(column, reward):
         return "known only afterwards: it changes only with a click"
 
@@ -221,7 +227,7 @@ def explain_exclusion(
 
     missing = int(column.isna().sum())
     if missing and (has_times or (is_number(column) and not takes_all)):
-        remedy = "" if has_times else ": name it with --features to impute its mean"
+        remedy = "" if has_times else ": name it in features to impute its mean"
         return f"empty in {count(missing, 'row')}{remedy}"
     if has_times:
         return None

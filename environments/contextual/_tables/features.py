@@ -31,7 +31,7 @@ from bandits.io.tables.encoders import PROBES, load
 from bandits.io.tables.files import add_digest, is_file, read_table
 from bandits.io.tables.frames import compute_digest
 from bandits.io.tables.hashing import BUCKETS, HASHING, hash_texts, hash_to_bucket
-from bandits.io.tables.identifiers import find_numeric_ids
+from bandits.io.tables.identifiers import find_numeric_ids, has_rounded_ids
 from bandits.io.tables.label_sets import find_separator, read_labels, split_cell
 from bandits.io.tables.nested import list_nested_columns
 from bandits.io.tables.table import YES, Table, as_text, standardise_columns
@@ -302,7 +302,7 @@ def _read_quantities(table: Table, name: str) -> FloatArray:
 def read_words(table: Table, name: str) -> list[str]:
     """Return the cells of a column as they were written, such as 007, with "" for an empty cell."""
     column = table.as_written(name)
-    if column.dtype.kind == "f" and column.hasnans and column.abs().between(2**53, 2**64).any():
+    if has_rounded_ids(column) and column.hasnans:
         warn_at_caller(f"column '{name}' has gaps, so whole numbers above 2**53 may merge: store them as texts")
     return ["" if empty else as_text(cell) for cell, empty in zip(column.tolist(), column.isna(), strict=True)]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import json
 import warnings
 
@@ -182,3 +183,42 @@ def test_record_with_a_dot_in_its_name_lacks_the_reward():
 
     assert row["event.outcome"] == {"page": 1}
     assert row.get("event.outcome.paid") is None
+
+
+def test_rule_without_records_does_not_read_them(log, monkeypatch):
+    monkeypatch.delattr("bandits.applications.offline_evaluation.records.read_nested_columns")
+
+    for row in collect_rows(log):
+        assert row["context.home.town"]
+        assert row.get("context.absent", 7) == row.get("absent", 7) == 7
+        assert 5 not in row
+
+
+@pytest.mark.parametrize("form", sorted({*FORMS} - {"parquet"}))
+def test_record_that_never_has_a_field_is_found(tmp_path, form):
+    events = [event | {"offer": {}} if i % 2 else event for i, event in enumerate(EVENTS)]
+
+    assert ["offer" in row for row in collect_rows(write_log(events, form, tmp_path))] == [False, True] * (N // 2)
+
+
+def test_field_that_is_always_empty_keeps_its_record(tmp_path):
+    row = collect_rows(write_log([event | {"offer": {"code": None}} for event in EVENTS], "jsonl", tmp_path))[0]
+
+    assert row.get("offer") == {"code": None}
+
+
+def test_record_has_the_numbers_that_only_arrow_reads(tmp_path):
+    path = write_log(
+        [event | {"visit": {"gap": i + 0.5, "note": 'a "Inf"'}} for i, event in enumerate(EVENTS)], "jsonl", tmp_path
+    )
+    path.write_text(path.read_text().replace(" 1.5,", " Inf,").replace(" 2.5,", " -Inf,").replace(" 3.5,", " -NaN,"))
+    visits = []
+
+    evaluate_policy(lambda row: visits.append(row["visit"]) or "a", path, reward="outcome.paid", features=[])
+
+    np.testing.assert_equal([visit["gap"] for visit in visits[:4]], [0.5, np.inf, -np.inf, np.nan])
+    assert {visit["note"] for visit in visits} == {'a "Inf"'}
+
+
+def test_copy_of_a_row_has_its_records(log):
+    assert copy.deepcopy(collect_rows(log)[1])["user"] == {"level": 1}

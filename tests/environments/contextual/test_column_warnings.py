@@ -62,6 +62,8 @@ def list_sources(spec):
 
 MISREAD = {
     "'outcome.clicked' is a feature": declare_outcomes,
+    "'Result.clicked' is a feature": lambda: declare_log(["Result"], Result=OUTCOMES),
+    "'event.outcome.clicked' is a feature": lambda: declare_log(event=[{"outcome": x} for x in OUTCOMES[::-1]]),
     "'context' holds JSON objects": lambda: declare_table(context=OBJECTS),
     "'payload' holds JSON objects": lambda: declare_log(payload=OBJECTS),
     "'tenure' has empty cells": lambda: declare_table(tenure=SPANS),
@@ -79,6 +81,10 @@ READ_RIGHTLY = {
     "outcome of another record": lambda: declare_outcomes(
         LOG.assign(outcome=[{"sold": sold} for sold in BOUGHT], last_visit=OUTCOMES[::-1])
     ),
+    "outcome beside a flat reward, left out": lambda: declare_log(["age"], outcome=OUTCOMES),
+    "outcome beside a flat reward, listed": lambda: declare_log(["outcome.clicked"], outcome=OUTCOMES),
+    "clicks of a history beside a flat reward": lambda: declare_log(history=OUTCOMES[::-1]),
+    "constant JSON": lambda: declare_table(sdk=OBJECTS[0]),
     "JSON as categories": lambda: declare_table(["context"], context=OBJECTS),
     "unused JSON": lambda: declare_log(["age"], context=OBJECTS),
     "JSON that is left out": lambda: declare_log(payload=PAYLOADS),
@@ -200,3 +206,39 @@ def test_predict_names_the_argument_that_uses_dates(tmp_path, has_id):
 
     result = predict(tmp_path / "levels.csv", label="level", features=["day"], degree=2)
     np.testing.assert_allclose(result.predicted, table["level"], atol=1e-6)
+
+
+def test_evaluation_names_the_columns_that_it_leaves_out():
+    log = LOG.assign(basket=[np.nan, *range(1, N)], **{f"constant {i}": 1 for i in range(5)})
+
+    remark = evaluate_policy("a", log).remarks[-1]
+
+    assert "Left out: basket (empty in 1 row: name it in features to impute its mean), " in remark
+    assert remark.endswith("and constant 4 (always the same).")
+    assert evaluate_policy("a", log, features=["age", "basket"]).remarks[-1].endswith("model: age and basket.")
+
+
+def test_note_says_what_a_guessed_propensity_is():
+    remarks = evaluate_policy("a", LOG.rename(columns={"propensity": "pscore"})).remarks
+
+    assert "the table: 'pscore' is the probability of the arm shown." in remarks
+
+
+def test_frame_that_repeats_a_name_is_refused_with_a_remedy():
+    frame = pd.concat([LOG[["age"]], LOG], axis=1)
+
+    with pytest.raises(BadParameter, match=r"several columns called 'age'.*frame.loc\[:, ~frame.columns.duplicated"):
+        evaluate_policy("a", frame)
+
+    assert evaluate_policy("a", frame.loc[:, ~frame.columns.duplicated()]) == evaluate_policy("a", LOG)
+
+
+def test_scored_asks_for_a_frame_in_place_of_arrays():
+    x, y = AGES[:, None], np.eye(2)[BOUGHT]
+
+    with pytest.raises(BadParameter, match="put X and Y into one data frame"):
+        list_sources(environment("scored", data=(x, y)))
+
+    frame = pd.DataFrame(np.hstack([x, y]), columns=["age", "no", "yes"])
+    spec = environment("scored", data=frame, features=["age"], scores=["no", "yes"])
+    assert spec.build(Streams(size=2)).problem.arm_names == ("no", "yes")

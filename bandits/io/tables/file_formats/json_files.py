@@ -14,6 +14,11 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
+# Arrow also reads Inf and -NaN, unlike Python. The first branch skips the texts.
+_ARROW_NUMBER = re.compile(rb'"(?:[^"\\]|\\.)*"|Inf\b|-NaN')
+_PYTHON_NUMBERS = {b"Inf": b"Infinity", b"-NaN": b"NaN"}
+
+
 class _SeveralValues(ValueError):
     """A text goes on after its first value, as JSON lines do."""
 
@@ -30,6 +35,8 @@ def read_json_table(content: bytes, *, verbatim: bool = False, whole: bool = Fal
     from pyarrow import ArrowInvalid
 
     options = {"parse_int": str, "parse_float": str} if verbatim else {}
+    if (whole or verbatim) and re.search(rb"Inf\b|-NaN", content):
+        content = _ARROW_NUMBER.sub(lambda match: _PYTHON_NUMBERS.get(match[0], match[0]), content)
     try:
         data = _parse_json(content, 1, options)
     except _SeveralValues:
