@@ -207,7 +207,7 @@ def test_columns_of_every_type_describe_visitors(log, tmp_path):
     built = environment("logged", **parameters).build(Streams(1, 2))
 
     assert built.about()["features"] == ["hour of when", "weekday of when", "words", "category"]
-    assert re.fullmatch(r"vector \(.*--features.*\)", *built.about()["left_out"])
+    assert re.fullmatch(r"vector \(.*name it in features.*\)", *built.about()["left_out"])
 
     features = built.bandit_feedback()["context"]
     assert features.shape == (400, 2 + 2 + 3 + 3 + 1)
