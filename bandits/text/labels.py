@@ -172,7 +172,7 @@ def _find_matrices(label: str) -> Iterator[tuple[str, str]]:
         match value:
             case {"graph_nodes": [*nodes], "graph_edges": [*edges]}:
                 yield label[start:end], f"[{len(nodes)} nodes, {len(edges)} edges]"
-            case [[*row], *_]:
+            case [[*row], _, *_]:
                 yield label[start:end], f"[{len(value)} x {len(row)}]"
 
 
