@@ -9,6 +9,7 @@ agent gets one setting for all environments that it plays.
 from __future__ import annotations
 
 import math
+import warnings
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -113,7 +114,8 @@ class Tuning:
                     f"tuning instances differ in a parameter of an environment, but {min(agents)} is an agent: sweep "
                     f"{target}, and tune on a number of replications, as in --tune 50"
                 )
-            swept = swept.sweep(target, values)
+            with warnings.catch_warnings(action="ignore"):  # titled instances may merge here, and are still reported
+                swept = swept.sweep(target, values)
 
         reported_hashes = {_hash_spec(spec) for spec in study.environments}
         for spec in swept.environments:

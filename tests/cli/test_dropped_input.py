@@ -11,6 +11,7 @@ from bandits.cli.agent_names import choose_agents
 from bandits.cli.experiments import apply_changes, declare_from_options
 from bandits.cli.options import Changes
 from bandits.errors import BadParameter
+from bandits.runs.held_out import Tuning
 from bandits.scheduler.settings import Settings
 
 COINS = environment("bernoulli", means=[0.3, 0.6])
@@ -143,6 +144,20 @@ def test_small_version_keeps_sweeps_and_overrides_but_also_its_own_values():
 
     assert list_labels(small.smoked().agents) == ["ucb1(c=0.5)", "ucb1(c=1)"]
     assert list_labels(small.smoked().environments) == ["bernoulli(means=[0, 1], delay=2)"]
+
+
+def test_small_version_ignores_a_value_that_does_not_suit_it():
+    study = STUDY.replace(environments=["bernoulli(n_arms=50, gap=0.1, best=0.6)"], smoke={"environments": [COINS]})
+
+    assert study.sweep("bernoulli.gap", [0.1, 0.2]).smoked().environments == (COINS,)
+
+
+def test_tuning_on_other_instances_loses_no_title():
+    study = STUDY.replace(environments=[COINS.late(delay=1).named("first"), COINS.late(delay=2).named("second")])
+
+    tuning = Tuning(instances={"bernoulli.delay": [5, 6]}).experiment_for(study.sweep("ucb1.c", [1, 2]))
+
+    assert [spec.given["delay"] for spec in tuning.environments] == [5, 6]
 
 
 def test_specification_selects_only_its_own_cells():

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from ...errors import UsageError, warn_at_caller
+from ...numerics.streams import Streams
 from .parameters import DELAY_DEFAULTS
 from .spec.changes import get_typed_title
 from .specification import Spec
-from .sweeps import Rows, drop_swept_duplicates, expand_specs, find_owner, find_paths, list_merged_specs
+from .sweeps import Rows, drop_swept_duplicates, expand_specs, find_owner, find_paths, list_merged_specs, make_hashable
 
 
 def divide_targets(targets: list[str], agents: Sequence[Spec], environments: Sequence[Spec]) -> dict[str, list[str]]:
@@ -51,11 +53,22 @@ def apply_rows_to_smoke(smoke: Iterable[Spec], specs: Sequence[Spec], rows: Rows
         return [owner.given[name] for owner, name in owners if name in owner.given]
 
     full_values = {target: [value for spec in specs for value in list_values(spec, target)] for target in targets}
-    changed: list[Spec] = []
+    copies = []
     for spec in smoke:
         shared = [t for t in targets if all(value in full_values[t] for value in list_values(spec, t))]
-        changed += [copy for copy in apply_rows([spec], rows, shared) if copy not in changed]
-    return changed
+        is_unsuited = find_paths(spec, shared) and not _can_take(spec, rows, shared) and _can_take(spec, rows, ())
+        copies += [spec] if is_unsuited else apply_rows([spec], rows, shared)
+    return list({make_hashable(copy): copy for copy in copies}.values())
+
+
+def _can_take(spec: Spec, rows: Rows, targets: Sequence[str]) -> bool:
+    """Return whether a specification is valid with these targets of the first row, unlike a gap beside listed means."""
+    with warnings.catch_warnings(action="ignore"), suppress(UsageError):
+        (copy,) = apply_rows([spec], rows[:1], targets)
+        if copy.built_in and copy.kind == "environment":
+            copy.build(Streams())
+        return True
+    return False
 
 
 def warn_of_merged_titles(specs: Sequence[Spec], targets: Sequence[str]) -> None:

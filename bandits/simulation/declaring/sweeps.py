@@ -98,7 +98,7 @@ def expand_specs(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
     by_targets = Counter(tuple(find_paths(spec, rows[0])) for spec in specs)
     copies = 0
     for targets, count in by_targets.items():
-        copies += count * len({_make_hashable([row[target] for target in targets]) for row in rows})
+        copies += count * len({make_hashable([row[target] for target in targets]) for row in rows})
     check_count(", ".join(rows[0]), copies)
     return [copy for spec in specs for copy in expand_spec(spec, rows)]
 
@@ -125,7 +125,7 @@ def expand_spec(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
 
     distinct: dict[Hashable, Spec] = {}  # the rows of a joint sweep may differ for other specifications only
     for copy in copies:
-        distinct.setdefault(_make_hashable(copy), copy)
+        distinct.setdefault(make_hashable(copy), copy)
     return list(distinct.values())
 
 
@@ -181,17 +181,17 @@ def _hash_without(spec: Spec, paths: Collection[str]) -> Hashable:
             value = _hash_without(value, inner_paths)
         if name not in paths:
             rest[name] = [value, spec.types.get(name)]
-    return spec.name, spec.groups, _make_hashable(rest)
+    return spec.name, spec.groups, make_hashable(rest)
 
 
-def _make_hashable(value: Any) -> Hashable:
+def make_hashable(value: Any) -> Hashable:
     """Return a hashable key that is equal for equal values, so that duplicates are found in linear time."""
     if isinstance(value, Spec):
-        return (value.name, value.title, value.version, value.groups, _make_hashable([value.given, value.types]))
+        return (value.name, value.title, value.version, value.groups, make_hashable([value.given, value.types]))
     if isinstance(value, Mapping):
-        return frozenset((key, _make_hashable(item)) for key, item in value.items())
+        return frozenset((key, make_hashable(item)) for key, item in value.items())
     if isinstance(value, list | tuple):
-        return tuple(map(_make_hashable, value))
+        return tuple(map(make_hashable, value))
     return value if isinstance(value, Hashable) else id(value)
 
 
