@@ -9,10 +9,10 @@ BanditsError
 │   ├── TokenError                  a text with tokens that a language model does not know, or too many
 │   ├── FeatureError                features that are not defined for the data
 │   ├── AdapterError                a pre-trained model that cannot be used as requested
-│   ├── UnsuitableMethod            a method that does not fit a model, and is left out of the run
+│   ├── UnsuitableMethod            a method that does not fit a model or an operator, and is left out of the run
 │   └── WeightsNotFound             no such folder of weights; nothing is ever downloaded unasked
 └── PlayError
-    ├── OperatorError               an operator that fails the adjoint test
+    ├── OperatorError               an operator that fails a test, or lacks what a solver needs
     ├── NumericalError              NaN or infinity in a network, a loss or a gradient
     └── ProjectionError             no solver brought a sample into its constraints
 """
@@ -57,7 +57,15 @@ class AdapterError(BadParameter):
 
 
 class UnsuitableMethod(BadParameter):
-    """A method that does not fit the model. The run leaves the method's trial out."""
+    """A method that does not fit the model or the operator. The run leaves the method's trial out.
+
+    Attributes:
+        setting: What the method does not fit, as the run names it.
+    """
+
+    def __init__(self, *arguments: object, setting: str = "this model") -> None:
+        super().__init__(*arguments)
+        self.setting = setting
 
 
 class WeightsNotFound(BadParameter):
@@ -69,7 +77,7 @@ class ProjectionError(PlayError):
 
 
 class OperatorError(PlayError):
-    """An operator failed the adjoint test."""
+    """An operator failed a test, such as that of its adjoint, or lacks what a solver needs."""
 
 
 class NumericalError(PlayError):

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from bandits.neural.batch import Batch
     from bandits.neural.methods.diffusion.denoisers import OwnDenoiser
-    from bandits.neural.methods.diffusion.inverse.operators import SpectralOp
+    from bandits.neural.methods.diffusion.inverse.restoration import Operator
     from bandits.neural.methods.diffusion.models.network import Network
     from bandits.neural.methods.diffusion.models.sampler import Restored
     from bandits.neural.noise import Noise
@@ -89,11 +89,11 @@ class RestorePhotographsV1(RestorePhotographs, _RestoreWithWholeStrides):
 
     _background: ClassVar = None
 
-    def _build_operator(self, shape: tuple[int, ...], noise: Noise) -> SpectralOp:
+    def _build_operator(self, shape: tuple[int, ...], noise: Noise) -> Operator:
         from bandits.neural.methods.diffusion.inverse.restoration import build_matrix_operator
 
         entry = lookup("operator", self.operator)
-        if entry.built_in:
+        if entry.built_in or self._is_nonlinear:
             return super()._build_operator(shape, noise)
         return build_matrix_operator(entry.target.function, shape, noise)
 

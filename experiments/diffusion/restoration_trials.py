@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 from bandits.analysis.results.trials.verdict_rules import DeclaresVerdictRules, VerdictRules
-from bandits.neural.methods.diffusion.restorers import BUILT_IN, Restorer
+from bandits.neural.errors import UnsuitableMethod
+from bandits.neural.methods.diffusion.restorers import BUILT_IN, NonlinearFunction, Restorer
 from bandits.neural.methods.registration import MethodTrial, require_entry
 from bandits.registry import Entry
 
@@ -97,7 +98,7 @@ class Restore(MethodTrial, DeclaresVerdictRules):
         samples: int = 1,
     ) -> None:
         self.restorer: Restorer = self.require_method(method)
-        require_entry("operator", operator)
+        self._is_nonlinear = isinstance(require_entry("operator", operator).target, NonlinearFunction)
         checks.at_least("sigma_y", sigma_y, 0, most=checks.HUGE)
         checks.whole("steps", steps, 1, 1000)
         checks.whole("samples", samples, 1, 10_000)
@@ -123,6 +124,14 @@ class Restore(MethodTrial, DeclaresVerdictRules):
         shared = {"steps": steps, "sigma_y": sigma_y}
         self.parameters = options | {name: value for name, value in shared.items() if name in accepted}
 
+    def check(self) -> None:
+        """Leave the trial out if the operator is nonlinear, and the trial needs a linear operator."""
+        if self._is_nonlinear and (need := self.restorer.describe_linear_need(self.parameters)):
+            raise UnsuitableMethod(
+                f"{self.method} needs {need}. With the nonlinear {self.operator}, use a solver such as dps",
+                setting=f"the operator {self.operator}",
+            )
+
     def has_stored_tuning(self) -> bool:
         """Return whether the study gives options: those of the package's studies are tuned, or the authors'."""
         return self._has_options
@@ -142,7 +151,7 @@ class Restore(MethodTrial, DeclaresVerdictRules):
 
         batch.log(self.steps, "psnr", psnr(x, truth))
         batch.log(self.steps, "ssim", ssim(x, truth))
-        if getattr(operator, "has_spectrum", True):  # a user's operator on large images may have none
+        if getattr(operator, "has_spectrum", True):  # a user's operator has none if nonlinear, or perhaps if large
             seen, hidden = seen_and_hidden_error(operator, x, truth)
             batch.log(self.steps, "observed_mse", seen)
             if self.operator in HIDING:
@@ -208,6 +217,14 @@ class RestoreMixture(Restore):
             raise ValueError("sigma_y must be positive: without noise the posterior has no density")
         checks.whole("chains", chains, 2, 10_000)
         self.chains = chains
+
+    def check(self) -> None:
+        """Leave the trial out if the operator is nonlinear."""
+        if self._is_nonlinear:
+            raise UnsuitableMethod(
+                "the mixture's posterior is known only for linear operators: use restore_digits",
+                setting=f"the operator {self.operator}",
+            )
 
     def run(self, batch: Batch) -> None:
         """Log energy_distance, mean_error and spread_ratio against the posterior, and errors of the first chain."""

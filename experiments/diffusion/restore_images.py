@@ -120,7 +120,7 @@ class RestoreImages(Restore):
         """
         import torch
 
-        from bandits.neural.methods.diffusion.inverse.controls import measured_image
+        from bandits.neural.methods.diffusion.inverse.controls import has_measured_image, measured_image
         from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement
         from bandits.neural.methods.diffusion.inverse.operators import measure
         from bandits.neural.methods.diffusion.inverse.restoration import build_operator, posterior_mean
@@ -151,7 +151,8 @@ class RestoreImages(Restore):
         batch.log(self.steps, "classifier_agreement", classifier_agreement(judge, restored.x, labels))
         if self.method == "codec_ceiling":
             batch.log(self.steps, "truth_agreement", classifier_agreement(judge, truth, labels))
-        batch.keep("measured", measured_image(operator, y))
+        if has_measured_image(operator):
+            batch.keep("measured", measured_image(operator, y))
 
 
 @register_trial("restore_digits", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small", version=2)

@@ -5,8 +5,10 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Literal, TypeVar
+from functools import partial
+from typing import Any, Literal, TypeVar, overload
 
+from bandits import checks
 from bandits.errors import BadParameter
 from bandits.registry import find, lookup
 
@@ -21,6 +23,14 @@ from ..registration import (
 
 F = TypeVar("F", bound=Callable[..., Any])
 Needs = Literal["pixels", "latents", "measurement", "truth", "posterior"]
+
+_LINEAR_NEEDS = {
+    "zero_fill": "an adjoint or a pseudo-inverse",
+    "mcg": "an adjoint or a pseudo-inverse",
+    "psld": "an adjoint or a pseudo-inverse",
+    "tikhonov": "an adjoint",
+    "ddrm": "singular values",
+}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,6 +70,19 @@ class Restorer(RegisteredMethod):
             return bool(options.get("start_from") == "gaussian")
         return self.takes_sampler
 
+    def describe_linear_need(self, options: Mapping[str, Any]) -> str:
+        """Return what a built-in solver needs that only a linear operator has; "" if nothing, or for a user's."""
+        if not self.built_in:
+            return ""
+        if "start_from" in self.options and not self.starts_from_noise(options):
+            return "an adjoint or a pseudo-inverse, unless its option start_from is 'gaussian'"
+        return _LINEAR_NEEDS.get(self.name, "")
+
+
+@dataclass(frozen=True, kw_only=True)
+class NonlinearFunction(RegisteredMethod):
+    """An operator in the registry that was declared with ``linear=False``."""
+
 
 def register_restorer(function: F) -> F:
     """Register a solver of inverse problems under the function's name, for ``bandits run STUDY --agents +NAME``.
@@ -93,16 +116,26 @@ def register_restorer(function: F) -> F:
     return function
 
 
-def register_operator(function: F) -> F:
-    """Register a linear measurement operator, which the image trials select as ``operator="function_name"``.
+@overload
+def register_operator(function: F, *, linear: bool = True) -> F: ...
+@overload
+def register_operator(*, linear: bool = True) -> Callable[[F], F]: ...
+def register_operator(function: Any = None, *, linear: bool = True) -> Any:
+    """Register a measurement operator, which the image trials select as ``operator="function_name"``.
 
     Args:
         function: Maps images (B, C, H, W) to measurements (B, ...). For large images, autograd gives the adjoint.
+        linear: ``@register_operator(linear=False)`` declares a nonlinear operator. Built-in solvers and controls that
+            need an adjoint, a pseudo-inverse or singular values are then left out.
 
     Returns:
-        The function, unchanged.
+        The function, unchanged; or a decorator, if no function is given.
     """
-    register_method("operator", RegisteredMethod(name=name_function("operator", function), function=function))
+    checks.yes_or_no("linear", linear)
+    if function is None:
+        return partial(register_operator, linear=linear)
+    kind = RegisteredMethod if linear else NonlinearFunction
+    register_method("operator", kind(name=name_function("operator", function), function=function))
     return function
 
 

@@ -56,7 +56,7 @@ class AutogradOperator:
         if y.is_complex():
             raise OperatorError(f"{function.__name__} gives complex numbers: return torch.view_as_real(...) of them")
         if not _are_close(self.A(other - 2 * x), self.A(other) - 2 * y):
-            raise OperatorError(f"{function.__name__} is not linear: these methods solve only linear inverse problems")
+            raise describe_nonlinearity(function)
         self.in_shape = in_shape
         self.out_shape = tuple(y.shape[1:])
         self.measured_shape = tuple(function(x.clone()).shape[1:])
@@ -123,6 +123,11 @@ class _WithAdjoint(torch.autograd.Function):
 
 
 _apply_with_adjoint: Callable[[Tensor, LinearMap, LinearMap], Tensor] = _WithAdjoint.apply
+
+
+def describe_nonlinearity(function: LinearMap) -> OperatorError:
+    """Return the error for a function that has failed the test of linearity."""
+    return OperatorError(f"{function.__name__} is not linear: declare it with @register_operator(linear=False)")
 
 
 def is_differentiable(function: LinearMap, shape: tuple[int, ...], noise: Noise) -> bool:

@@ -11,6 +11,7 @@ from bandits.neural.noise import Noise
 
 from ..models.interfaces import Codec, LinearOp
 from ..models.sampler import Projection, Restored, projector
+from .nonlinear_operator import NonlinearOperator
 from .operators import check_adjoint, check_measurement
 
 
@@ -18,6 +19,11 @@ def measured_image(operator: LinearOp, y: Tensor) -> Tensor:
     """Return the measurement itself if it has the shape of the data, and otherwise its pseudo-inverse."""
     shape = getattr(operator, "measured_shape", operator.out_shape)  # a user's operator has been flattened
     return y.reshape(-1, *shape) if shape == operator.in_shape else operator.pinv(y)
+
+
+def has_measured_image(operator: LinearOp) -> bool:
+    """Return whether `measured_image` exists. For a nonlinear operator, a measurement must have the data's shape."""
+    return not isinstance(operator, NonlinearOperator) or operator.out_shape == operator.in_shape
 
 
 def zero_fill(

@@ -18,15 +18,18 @@ from bandits.registry import lookup
 
 from ..models.interfaces import Codec, EpsModel
 from ..models.sampler import Restored
-from ..restorers import get_restorer
-from .autograd_operator import MAX_MATRIX_SIDE, AutogradOperator, is_differentiable
+from ..restorers import NonlinearFunction, get_restorer
+from .autograd_operator import MAX_MATRIX_SIDE, AutogradOperator, describe_nonlinearity, is_differentiable
 from .degradations import Sizes
+from .nonlinear_operator import NonlinearOperator
 from .operators import Matrix, SpectralOp
+
+Operator = SpectralOp | NonlinearOperator
 
 _SMALL_IMAGE = 2**12  # values of an image up to which a matrix, with its exact singular values, takes only seconds
 
 
-def build_operator(name: str, shape: tuple[int, ...], noise: Noise, repeats: int = 1, factor: int = 2) -> SpectralOp:
+def build_operator(name: str, shape: tuple[int, ...], noise: Noise, repeats: int = 1, factor: int = 2) -> Operator:
     """Build the named operator for images (C, H, W).
 
     Each image's random mask or kernel is repeated for ``repeats`` chains. ``factor`` is the super-resolution factor.
@@ -36,12 +39,14 @@ def build_operator(name: str, shape: tuple[int, ...], noise: Noise, repeats: int
     return _build_registered_operator(name, Sizes(shape, factor, kernel, side / 8, repeats), noise)
 
 
-def _build_registered_operator(name: str, sizes: Sizes, noise: Noise) -> SpectralOp:
+def _build_registered_operator(name: str, sizes: Sizes, noise: Noise) -> Operator:
     entry = lookup("operator", name)
     function = entry.target.function
     if entry.built_in:
         operator: SpectralOp = function(sizes, noise)
         return operator
+    if isinstance(entry.target, NonlinearFunction):
+        return NonlinearOperator(function, sizes.shape, noise)
 
     n_values = math.prod(sizes.shape)
     if n_values > _SMALL_IMAGE and is_differentiable(function, sizes.shape, noise):
@@ -65,11 +70,11 @@ def build_matrix_operator(function: Callable[[Tensor], Tensor], shape: tuple[int
     matrix = measured.flatten(1).mT
     x = noise.normal(*shape)[:1]
     if not torch.allclose(function(x).flatten(1), x.flatten(1) @ matrix.mT, atol=1e-3):
-        raise OperatorError(f"{function.__name__} is not linear: these methods solve only linear inverse problems")
+        raise describe_nonlinearity(function)
     return Matrix(matrix, shape, tuple(measured.shape[1:]))
 
 
-def photograph_operator(name: str, shape: tuple[int, ...], noise: Noise, factor: int = 4) -> SpectralOp:
+def photograph_operator(name: str, shape: tuple[int, ...], noise: Noise, factor: int = 4) -> Operator:
     """Build the named operator for photographs (C, H, W), with the sizes of the authors' code of PSLD.
 
     Blurs have kernels of 121 pixels for images of 512, and proportionally fewer for smaller images; the Gaussian has a
@@ -82,7 +87,7 @@ def photograph_operator(name: str, shape: tuple[int, ...], noise: Noise, factor:
 
 def restore(
     method: str,
-    operator: SpectralOp,
+    operator: Operator,
     y: Tensor,
     noise: Noise,
     schedule: Schedule,

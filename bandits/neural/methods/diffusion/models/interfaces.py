@@ -37,6 +37,8 @@ class Codec(Protocol):
 class LinearOp(Protocol):
     """A linear measurement of data; A, its adjoint and its pseudo-inverse act on batches.
 
+    Solvers that use only A and its gradient, such as DPS, also take a ``NonlinearOperator``.
+
     Attributes:
         in_shape: Shape of one x.
         out_shape: Shape of one y.

@@ -22,6 +22,7 @@ from bandits.neural.errors import ShapeError
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule, ddim_step, tweedie
 
+from ..inverse.nonlinear_operator import NonlinearOperator
 from ..inverse.operators import check_adjoint, check_measurement
 from .faults import LOOK_EVERY, Watch
 from .interfaces import Codec, EpsModel, LinearOp
@@ -258,7 +259,7 @@ def initialise_latents(codec: Codec, operator: LinearOp, y: Tensor, noise: Noise
 
     Args:
         codec: Determines the shape of the latents.
-        operator: The measurement operator A, whose adjoint is checked.
+        operator: The measurement operator A. The adjoint of a linear operator is checked.
         y: Measurements (B, *out_shape).
         noise: One stream per sample.
         init: Latents to start from instead.
@@ -268,10 +269,15 @@ def initialise_latents(codec: Codec, operator: LinearOp, y: Tensor, noise: Noise
         OperatorError: At is not the adjoint of A.
     """
     check_measurement(operator, y, len(noise))
-    check_adjoint(operator, y)
+    if not isinstance(operator, NonlinearOperator):
+        check_adjoint(operator, y)
 
     with torch.no_grad():
-        shape = codec.encode(operator.At(y)).shape
+        if isinstance(operator, NonlinearOperator):
+            images = torch.zeros(len(y), *operator.in_shape, dtype=noise.dtype, device=y.device)
+        else:
+            images = operator.At(y)
+        shape = codec.encode(images).shape
     if init is None:
         return noise.normal(*shape[1:])
 
