@@ -63,8 +63,8 @@ class UnsuitableMethod(BadParameter):
         setting: What the method does not fit, as the run names it.
     """
 
-    def __init__(self, *arguments: object, setting: str = "this model") -> None:
-        super().__init__(*arguments)
+    def __init__(self, *args: object, setting: str = "this model", **fields: Any) -> None:
+        super().__init__(*args, **fields)
         self.setting = setting
 
 
