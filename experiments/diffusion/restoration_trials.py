@@ -128,7 +128,7 @@ class Restore(MethodTrial, DeclaresVerdictRules):
         """Leave the trial out if the operator is nonlinear, and the trial needs a linear operator."""
         if self._is_nonlinear and (need := self.restorer.describe_linear_need(self.parameters)):
             raise UnsuitableMethod(
-                f"{self.method} needs {need}. With the nonlinear {self.operator}, use a solver such as dps",
+                f"{self.operator} is nonlinear, but {self.method} needs {need}: try --agents +dps",
                 setting=f"the operator {self.operator}",
             )
 

@@ -11,7 +11,8 @@ import torch
 from neural_models import Drawn, noise
 from tiny_pipelines import diffusers
 
-from bandits import load
+from bandits import load, trial
+from bandits.neural.batch import Batch
 from bandits.neural.methods.diffusion.models.own_images import load_photographs
 from bandits.neural.methods.diffusion.models.sampler import Diffusion
 from bandits.neural.pipelines.pixels import PixelDiffusion
@@ -32,7 +33,7 @@ def test_default_run_reproduces_the_psnr_table_of_the_guide(fetch, bandits, tmp_
     assert result.code == 0, result.err
     log = load(tmp_path / "results/ddpm")
     psnr = {
-        (trial.parameters["operator"], trial.parameters["method"]): log.values(trial, "psnr")[2] for trial in log.trials
+        (facts.parameters["operator"], facts.parameters["method"]): log.values(facts, "psnr")[2] for facts in log.trials
     }
     gains = psnr["random", "ddrm"] - psnr["random", "zero_fill"]
     assert len(gains) == 10
@@ -44,6 +45,26 @@ def test_default_run_reproduces_the_psnr_table_of_the_guide(fetch, bandits, tmp_
     assert len(table) == 5
     for operator, *means in table:
         assert [psnr[operator, method].mean() for method in METHODS] == pytest.approx(list(map(float, means)), abs=0.1)
+
+
+@pytest.mark.parametrize(
+    ("method", "options"), [("ddrm", {"eta": 1.0, "spacing": "quadratic"}), ("dps", {"eta_d": 1.0, "omega": 0.5})]
+)
+def test_denoiser_of_the_guide_restores_like_its_pipeline(fetch, method, options):
+    """A denoiser's noise levels have the pipeline's extremes, and differ by less than 1 % between them."""
+    fetch(DDPM)
+    (example,) = (block.text for block in snippets.blocks(PAGE) if "def my_ddpm" in block.text)
+    exec(example, {"__name__": "my_phase"})
+
+    psnr = []
+    for model in (DDPM, "my_ddpm"):
+        spec = trial("restore_photographs", method=method, operator="random", options=options, steps=20, model=model)
+        batch = Batch(4, [0, 1], torch.device("cpu"))
+        spec.build().run(batch)
+        psnr += [values for _, metric, values in batch.rows if metric == "psnr"]
+
+    print(psnr)
+    assert psnr[1] == pytest.approx(psnr[0], abs=0.02)
 
 
 @pytest.mark.parametrize("t", [999, 500, 20, 0])
