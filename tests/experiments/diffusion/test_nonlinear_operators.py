@@ -112,6 +112,8 @@ def test_plan_names_the_operator_and_the_reason(model):
     assert ddrm.environment == mixture.environment == "the operator phase"
     assert "singular values" in ddrm.reason
     assert "posterior is known only for linear operators" in mixture.reason
+    with pytest.raises(OperatorError, match="only for linear operators"):
+        trials[-1].build().run(Batch(1, [0], CPU))
 
 
 @pytest.mark.parametrize("shape", [SHAPE, (3, 64, 64)])

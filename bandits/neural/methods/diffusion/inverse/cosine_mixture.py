@@ -8,11 +8,13 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from bandits.neural.errors import OperatorError
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import linear
 
 from ..models.analytic import GMMEps, LinearCodec, Mixture
-from .operators import SpectralOp
+from ..models.interfaces import LinearOp
+from .nonlinear_operator import NonlinearOperator
 from .restoration import Chains
 
 SHAPE = (1, 8, 8)
@@ -51,8 +53,10 @@ class CosineMixture:
         self.latent = build_model(means, covariances)
         self.pixel = build_model(means @ S.T, S @ covariances @ S.T)
 
-    def posterior(self, operator: SpectralOp, y: Tensor, sigma_y: float) -> Mixture:
+    def posterior(self, operator: LinearOp, y: Tensor, sigma_y: float) -> Mixture:
         """Return the posterior of the latents for each measurement y (B, ...)."""
+        if isinstance(operator, NonlinearOperator):
+            raise OperatorError("the mixture's posterior is known only for linear operators: use restore_digits")
         waves = self.codec.S.T.reshape(-1, *SHAPE)
         columns = [operator.A(wave.expand(len(y), *SHAPE)).flatten(1) for wave in waves]
         return self.latent.law.given(torch.stack(columns, -1), y.flatten(1), sigma_y)
