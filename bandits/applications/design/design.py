@@ -210,7 +210,8 @@ def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading)
     frame = table.frame.assign(**{name: table.as_written(name) for name in labels})
     table = replace_frame(table, frame)
 
-    warnings = [warning for name in labels if (warning := describe_merged_ids(table, name))]
+    ids = [name for name in labels if name != columns.get("variant")]
+    warnings = [warning for name in ids if (warning := describe_merged_ids(table, name))]
     for warning in warnings:
         warn_at_caller(warning)
     return Rows(table, columns, reading=reading, warnings=warnings)

@@ -108,4 +108,9 @@ def _stack_tables(tables: Mapping[str, Table], source: str, name: str) -> Table:
         parts = [table.as_written(column) for table in tables.values()]
         if not any(map(has_rounded_ids, parts)):  # the tables still have all digits
             labels[column] = pd.Series([as_text(x) if pd.notna(x) else None for part in parts for x in part]).copy
-    return Table(name, frame, tuple(remarks), written, labels=labels)
+
+    def read_exact() -> pd.DataFrame:
+        parts = (table.read_exact() if table.read_exact else table.frame for table in tables.values())
+        return pd.concat([part.astype(object) for part in parts], ignore_index=True)
+
+    return Table(name, frame, tuple(remarks), written, labels=labels, read_exact=read_exact)

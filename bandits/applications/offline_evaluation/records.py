@@ -31,9 +31,6 @@ class Records:
         cells = {name: remove_fields(column[row], name, self.roles) for name, column in self._columns.items()}
         return dict(list_fields(cells))
 
-    def __deepcopy__(self, memo: dict[int, Any]) -> Records:
-        return self  # a rule that copies its row must not copy the whole log
-
     @cached_property
     def _paths(self) -> set[str]:
         return list_paths([*self.table.columns, *self.table.empty])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Sized
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -136,13 +136,17 @@ class _Row(dict[str, Any]):
         fields = self._columns.records.read_row(self._number) if self._columns.records else {}
         return {name: cell for name, cell in fields.items() if name not in self._columns.dense}
 
+    def __getstate__(self) -> dict[str, Any]:
+        """Pickle or copy the row with its own records, and without the log."""
+        return {"_columns": replace(self._columns, records=None), "_records": self._records}
+
     def __contains__(self, name: Any) -> bool:
         if super().__contains__(name):
             return True
         if name in self._columns.lost_records:
             warn_at_caller(f"the declared frame has only the fields of {name!r}: read these, or pass the frame as log")
         records = self._columns.records
-        return records is not None and records.may_have(name) and self._records.get(name) is not None
+        return (records is None or records.may_have(name)) and self._records.get(name) is not None
 
     def get(self, name: str, default: Any = None, /) -> Any:
         return self[name] if name in self or name in self._columns.sparse else default

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import json
+import pickle
 import warnings
 
 import numpy as np
@@ -222,3 +223,9 @@ def test_record_has_the_numbers_that_only_arrow_reads(tmp_path):
 
 def test_copy_of_a_row_has_its_records(log):
     assert copy.deepcopy(collect_rows(log)[1])["user"] == {"level": 1}
+
+
+def test_pickled_row_keeps_its_records(log):
+    row = collect_rows(log)[0]
+
+    assert pickle.loads(pickle.dumps(row)).get("context") == row["context"]

@@ -7,6 +7,7 @@ import gzip
 import io
 import tarfile
 import zipfile
+from fractions import Fraction
 from pathlib import Path
 
 import networkx as nx
@@ -275,6 +276,12 @@ def test_nodes_that_differ_by_a_blank_get_a_warning_with_a_remedy(write):
 )
 def test_edges_may_join_names_and_numbers(rows, expected):
     assert format_graph(read_graph(rows, ARMS)) == expected
+
+
+def test_fraction_in_a_matrix_is_no_node():
+    half = Fraction(1, 2)
+
+    assert read_graph([[half, 0, half], [0, 1, 0], [half, 0, half]], ARMS).form == "matrix"
 
 
 def test_file_may_join_a_named_hub_and_numbers():

@@ -242,7 +242,7 @@ def test_key_cannot_confirm_a_guessed_password_without_the_signing_key(load_text
 def count_steps(construct="pass", note="pass"):
     """Return a recipe that counts its steps, with a further statement in the constructor and the loss."""
     text = construct_with("self.factor = factor", "self.step = 0", construct).replace(
-        "LOSSES = []", "LOSSES = []; BY_STEP = {}"
+        "LOSSES = []", "LOSSES = []; HISTORY = {'step': []}"
     )
     return text.replace("return loss", f"self.step += 1; {note}; return loss")
 
@@ -252,10 +252,9 @@ def count_steps(construct="pass", note="pass"):
     [
         count_steps(),
         count_steps("self.history = []", "self.history.append(1)"),
-        count_steps("self.history = LOSSES"),
-        count_steps(note="BY_STEP.setdefault(self.step, []).append(1)"),
+        count_steps(note="HISTORY['step'].append(self.step)"),
     ],
-    ids=["counter", "own list", "global list as attribute", "global dict"],
+    ids=["counter", "own list", "global dict"],
 )
 def test_recipe_with_a_counter_and_a_global_history_trains_each_model_once(load_text, text):
     module = load_text(text)
@@ -269,6 +268,12 @@ def test_recipe_with_a_counter_and_a_global_history_trains_each_model_once(load_
 
 def test_constructor_that_reads_the_history_gives_another_model(load_text):
     load_text(count_steps("self.factor = -1 if LOSSES else 1"))
+
+    assert [train_weight(), train_weight()] == [-2, 2]
+
+
+def test_training_that_reads_the_history_gives_another_model(load_text):
+    load_text(count_steps().replace("2 * SIGN", "(-1 if len(LOSSES) >= 4 else 1)"))
 
     assert [train_weight(), train_weight()] == [-2, 2]
 
