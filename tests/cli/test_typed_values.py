@@ -31,6 +31,7 @@ from bandits.cli.agent_names import choose_trials, read_agents
 from bandits.cli.assignments import list_receivers, parse_assignment, parse_sweeps, parse_values
 from bandits.cli.search_space import parse_search_space
 from bandits.neural.methods.peft.tuners import Tuner, register_tuner
+from bandits.registry import lookup
 from bandits.simulation.declaring.literals import read_value
 from bandits.simulation.declaring.parameters import make_arguments
 from bandits.simulation.declaring.receivers import find_receivers
@@ -328,6 +329,17 @@ def test_unknown_annotation_of_a_trial_does_not_switch_off_the_others():
             self.start = start
 
     assert repr(trial("typed", start=1).build().start) == "1.0"
+
+
+def test_stored_infinity_is_a_number_only_for_an_option_of_type_float():
+    @register_tuner
+    class Clipped(Tuner):
+        def __init__(self, *, limit: float = 1.0, norm=2):
+            pass
+
+    options = lookup("tuner", "clipped").target.check_options({"limit": "inf", "norm": "inf"})
+
+    assert options == {"limit": math.inf, "norm": "inf"}
 
 
 def test_swept_flag_gives_the_rows_of_simulate(bandits, plugin):

@@ -285,11 +285,13 @@ def test_global_that_a_counting_recipe_has_reset_is_an_input(load_text):
     assert [train_weight(), train_weight()] == [2, -2]
 
 
-def test_two_inputs_that_end_in_one_state_keep_their_models(load_text):
+@pytest.mark.parametrize("signs", [(1, -1, 1), (0, 1, 0)])
+def test_two_inputs_that_end_in_one_state_keep_their_models(load_text, signs, monkeypatch):
+    monkeypatch.setattr("bandits.neural.training.trained._initial_states", {})  # both cases have the same code
     text = RECIPE.replace("LOSSES.append(loss.item())", "").replace("        pass\n", "        global SIGN; SIGN = 0\n")
     module = load_text(text)
 
-    for module.SIGN in (1, -1, 1):
+    for module.SIGN in signs:
         expected = -2 * module.SIGN
         assert train_weight() == expected
 
