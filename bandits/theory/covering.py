@@ -19,6 +19,8 @@ from .simplex import FAILED, new_work, solve_in_work
 MAX_DENSE_ENTRIES = 256**2  # for our simplex; a larger program goes to HiGHS, as a sparse matrix
 _TOLERANCE = 1e-9  # relative gap between primal and dual value
 _SPARSE_TOLERANCE = 1e-7  # the same, where exact arithmetic is out of reach
+_SMALLEST_NORMAL = 2.0**-1022
+_EXPONENT_BITS = 0x7FF << 52  # of a float64
 
 # Compiling the simplex takes seconds. Python updates this many entries of a tableau in about a tenth of a second.
 _small_programs = InterpretedAtFirst(budget=50_000)
@@ -48,25 +50,26 @@ def scale_and_solve(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> t
 
     row_scale = np.empty(m)
     lower = np.zeros(n + m)
-    transposed = np.empty((n, m))
     for p in range(m):
-        largest = -np.inf
+        largest = np.int64(0)
+        for q in range(n):  # positive floats have the order of their bits, whose maximum is vectorised
+            largest = max(np.float64(matrix[p, q] * column_scale[q]).view(np.int64), largest)
+        scale = row_scale[p] = _round_to_power_of_2(1.0 / np.int64(largest).view(np.float64))
+        lower[n + p] = need[p] * scale
         for q in range(n):
-            largest = max(matrix[p, q] * column_scale[q], largest)
-        row_scale[p] = _round_to_power_of_2(1.0 / largest)
-        lower[n + p] = need[p] * row_scale[p]
-        for q in range(n):
-            matrix[p, q] = transposed[q, p] = matrix[p, q] * row_scale[p] * column_scale[q]
+            matrix[p, q] = matrix[p, q] * scale * column_scale[q]
     unit = _round_to_power_of_2(lower.max())
 
     work = new_work(m, n)
-    status = solve_in_work(matrix, transposed, lower / unit, rates, np.array([-1, 0]), work)
+    status = solve_in_work(matrix, matrix.T, lower / unit, rates, np.array([-1, 0]), work)
     return status != FAILED, work.c * column_scale * unit, work.y * row_scale
 
 
 @inline
 def _round_to_power_of_2(x: float) -> float:
     """Return `power_of_2` of one number, in a form that numba compiles."""
+    if _SMALLEST_NORMAL <= x < np.inf:
+        return float(np.int64(np.float64(x).view(np.int64) & _EXPONENT_BITS).view(np.float64))
     return math.ldexp(1.0, math.frexp(x)[1] - 1)
 
 

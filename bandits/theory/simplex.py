@@ -77,9 +77,12 @@ def exchange(tableau: FloatArray, p: int, q: int) -> None:
     for j in range(tableau.shape[1]):
         tableau[p, j] *= -inverse
     tableau[p, q] = inverse
-    for i in range(tableau.shape[0]):
+
+    # If i were the loop's counter, LLVM would find that its rows overlap row p, and would not vectorise the inner loop.
+    for other in range(tableau.shape[0] - 1):
+        i = other + (other >= p)
         factor = tableau[i, q]
-        if i != p and factor != 0.0:
+        if factor != 0.0:
             tableau[i, q] = 0.0
             for j in range(tableau.shape[1]):
                 term = factor * tableau[p, j]
