@@ -11,6 +11,7 @@ random values:
     S      a square matrix         chances  a probability vector      py    a random.Random
     T      an array with 3 axes    fixed    a read-only matrix        mixed a list of integers and floats
     window a deque of up to 3      lists    a defaultdict of lists    names a dict with the keys "a" and "b"
+    arms   a set of small integers pairs    a list of tuples (float, integer), with ties
 
 A case may assign to the local variables c, o and z.
 """
@@ -225,6 +226,61 @@ CONTAINERS = [
     "z = [[] for c in range(3)]; z[k].append(x); z",
     *(["sum(xs), sum(mixed), sum(d.values())"] if sys.version_info < (3, 12) else []),
 ]
+LIST_CHANGES = [
+    "z = []; z.insert(k, x); z.insert(0, i); z.insert(j, y); z",
+    "pairs.insert(k, (x, 1)); pairs.reverse(); pairs",
+    "z = []; z.reverse(); z.sort(); z.sort(key=abs); len(z)",
+    "xs[k:j] = v; xs",
+    "xs[:] = xs + xs; xs[1:1] = xs; xs",
+    "ks[:1] = xs; del ks[k:]; del ks[:1]; ks",
+    "ks.sort(key=lambda z: z % 2, reverse=True); ks",
+    "ks.sort(key=lambda z: -z if len(ks) else z); ks",  # the list is empty during its sort
+    "z = list(d); z.sort(key=d.get); z",
+    "mixed.sort(reverse=True); mixed",
+    "pairs.sort(); pairs",
+    "pairs.sort(key=lambda z: (z[1], -z[0])); pairs",
+    "list(reversed(xs)), list(reversed(v)), list(reversed((i, x))), list(enumerate(reversed(pairs)))",
+    "[ks.pop(0) + z for z in reversed(ks)], ks",
+    "[xs.clear() for z in reversed(xs)], xs",
+    "window.extend(v); z = window.copy(); z.append(x); list(window), list(z)",
+    "window.extend(window); window.remove(window[1]); window.index(window[-1]), list(window)",
+    "z = {k: 1}; z.update(d); d.update(d); d.update({}); z, d",
+]
+TUPLES = [
+    *expand("(k, x) ? (i, y), (k, 1) ? (1.0, p, j), (k % 2, (p, x)) ? (1, (q, i)), () ? (x,)", "< <= > >= == !="),
+    'o = i if p else None; (k, o) < (1, j), (o, "a") == (None, "a"), (k, "a") != (1, "b")',
+    "o = (k, 1) if p else None; c = None; o == (1, 1), (1, 1) != o, c == (k, 1), o == c",
+    '(k % 2, "a") < (1, "b"), (k, "a") in [(1, "a"), (2, "b")]',
+    "z = (k,) if p else (1, x); z < (1, y), max(z, (k, i))",
+    "min((k, x), (1, y), (1.0, i)), max((x, 0), (y, 1)), max((p, i), (1, j))",
+    "min((np.inf, None), (x, i)), max((k, v), (1, w))",
+    "(k, xs) == (1, xs[:0]), (k, ks) < (1, [0])",
+    "min(pairs), max(pairs), max(zip(ks, mixed)), max((z % 2, -z) for z in ks)",
+    "min(ks, key=lambda z: (z % 2, z // 3)), max(pairs, key=lambda z: z[1]), max(d.items())",
+    "max(xs, key=lambda z: -z), min(xs, key=abs)",
+    "sorted(pairs), sorted(pairs, reverse=True), sorted(d.items())",
+    "sorted(zip(ks, mixed), reverse=bool(p)), sorted(enumerate(pairs), key=lambda z: z[1])",
+    "sorted((z, v) for z in ks)",
+    "z = (i, x, v, p); z[1:], z[:-1], z[::-2], z[5:], z[:2] + (y,)",
+    "z = (i, j, k); z[k:], z[:k][::-1], len(z[::k]), self.long_tuple[k:3]",
+    "z = (i, x); z += (y,); z",
+    "(1.0, k) in pairs, (1, k, 0) in pairs, (k, 1) in ((0, 1), (1, 1))",
+    "pairs.remove(pairs[k]); pairs.index(pairs[-1]), (k, 1, 2).index(1), pairs",
+]
+SETS = [
+    "k in arms, i not in arms, len(arms), bool(arms), sorted(arms, reverse=True)",
+    "min(arms), max(arms)",
+    "z = arms.copy(); arms.add(i); arms.discard(k); sorted(arms), sorted(z)",
+    "arms.remove(k); sorted(arms)",
+    "z = arms; z.clear(); arms.update(ks); sorted(z)",
+    "z = set(); z.add((k, 1)); z.add((1, 1)); (1, k) in z, sorted(z), max(z)",
+    'z = {"a", "b" if p else "a"}; len(z), "b" in z',
+    "sorted({k, 1, i}), sorted({z // 2 for z in ks}), sorted(set(n)), len(set(z for z in d)), len(set(arms))",
+    *expand("sorted(arms ? set(ks)), sorted(arms ? set()), sorted(set() ? arms)", "| & -"),
+    *expand("z = arms; z ?= set(ks); c = set(ks); c ?= c; sorted(arms), sorted(c)", "| & -"),
+    "z = set(); z |= arms; sorted(z)",
+    "sorted(arms.union(ks)), sorted(arms.intersection(range(k))), sorted(arms.difference(n))",
+]
 UNIONS = [
     "np.full(2, max(1, x))",
     "z = i if p else x; -z, z * 0, z // 2, z == j, np.reciprocal(z)",
@@ -370,6 +426,9 @@ CASES = (
     + ARRAYS
     + LINEAR_ALGEBRA
     + CONTAINERS
+    + LIST_CHANGES
+    + TUPLES
+    + SETS
     + UNIONS
     + READ_ONLY
     + CALLBACKS
@@ -465,6 +524,17 @@ MOSTLY_STOPPING = [
     "max(v, w)",
     "xs + (x, y)",
     "xs * x",
+    "xs[::2] = [x]; xs",
+    "(i, j)[::0]",
+    "ks.sort(key=lambda z: len([ks.append(z)])); ks",
+    "(x, 1) < (x, 2), (x, y) == (x, y)",  # one NaN object is equal to itself
+    "(1, None) < (1, i)",
+    'min((1, "b"), (1, "a"))',
+    "o = (k, 1) if p else None; o < (1, 1)",
+    "(1, v) == (1, v)",
+    "sorted([(x, 1), (y, 0), (x, 0)])",
+    "arms | ks",
+    "arms[k]",
     "rng.normal(A, 1, size=3)",
     "rng.choice(v, p=A)",
 ]
@@ -574,4 +644,10 @@ QUICK_CASES = [
     "py.choice(xs)",
     "py.betavariate(min(9.5, 1 + abs(x)), 1 + abs(k))",
     "sum(v), sum(ks)",
+    "z = []; z.insert(k, x); z.insert(0, i); z.reverse(); del z[:k]; z + [y]",
+    "ks.sort(key=lambda z: z % 2); pairs.sort(); ks, pairs, list(reversed(ks))",
+    "z = (k, x, 1); z[:2] < (1, y), min(z[1:] + (k,), z), max(pairs), (1.0, k) in pairs",
+    "window.extend(v); window.remove(window[0]); list(window.copy())",
+    "arms.add(i); arms.discard(1); arms -= {0}; k in arms, len(arms), sorted(arms | {k})",
+    "z = arms.copy(); z.remove(min(z)); z &= set(ks); sorted(z)",
 ]

@@ -80,6 +80,8 @@ def draw_operands(seed):
         "lists": lambda: defaultdict(list, {key: floats(key).tolist() for key in range(height)}),
         "names": lambda: {"a": number(floats()), "b": number(floats())},
         "window": lambda: deque(floats(length).tolist(), maxlen=3),
+        "pairs": lambda: list(zip(floats(length).round().tolist(), rng.integers(3, size=length).tolist(), strict=True)),
+        "arms": lambda: set(rng.integers(-2, 5, length).tolist()),
         "rng": lambda: np.random.default_rng(seed),
         "old": lambda: np.random.RandomState(seed),
         "py": lambda: random.Random(seed),

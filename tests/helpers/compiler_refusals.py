@@ -13,7 +13,7 @@ from typing import ClassVar
 import numpy as np
 from compiler_cases import expand
 
-UNLISTED_FORM = "is not compiled: use a form that"  # all rules of the operation have returned None
+UNLISTED_FORM = "is not compiled in this form"  # all rules of the operation have returned None
 
 OPERANDS = {
     "a uint64 from sum": ["small.sum()"],
@@ -29,7 +29,7 @@ OPERANDS = {
         "range(1, 2, 3, 4)",
         "range(1, x)",
         "list(enumerate(xs, x))",
-        "list(reversed(xs))",
+        "list(reversed(d))",
         "len(x)",
         "sum([mask, mask])",
         "sum([xs, xs])",
@@ -38,7 +38,6 @@ OPERANDS = {
         "(i,j)[x]",
         "range(3)[x]",
         "self.long_tuple[x]",
-        "xs[:1] = xs; xs",
         "xs.pop(x)",
         "dict(xs)",
         "dict([(i, x, y)])",
@@ -55,18 +54,13 @@ OPERANDS = {
     "arrays with 4 axes": ["np.zeros((1, 2, 3, 4))", "np.array([T, T])", "T[None]"],
     "a key of type float": ["x in d", "d[x]"],
     "a loop over": ["list(x)", "list(small)"],
-    "a key of type tuple": ["max(xs, key=lambda z: (z, 1))"],
+    "a key of type list": ["max(xs, key=lambda z: [z])"],
+    "sort with a key": ["v.sort(key=abs); v"],
+    "the order of a set": ["[z for z in arms]", "list(arms)", "max(arms, key=abs)", "rng.choice(list(arms))"],
     "a search in": ["v in xs"],
     "a variable as strict": ["list(zip(v, w, strict=p))"],
-    "a dict with keys of type": ["{p: x}", "{x: y}"],
+    "a dict or set with keys of type": ["{p: x}", "{x: y}", "len({x})"],
     "only before None, True and False": ["x is y"],
-    "to the constructor, or use": [
-        "np.save('file', v)",
-        "np.seterr(all='ignore')",
-        "old.seed(1)",
-        "v.resize(3)",
-        "np.vectorize(abs)",
-    ],
     "since Python 3.12": ["sum(xs)"] if sys.version_info >= (3, 12) else [],
 }
 SYNTAX = {
@@ -80,19 +74,13 @@ SYNTAX = {
     "write a loop": ["any(rng.random() < z for z in xs)", "all(xs.pop() for z in v)", "list(zip(z for z in v))"],
     "pass one list and the key": ["max(x, y, key=abs)", "max(xs, key=abs, default=p)", "max(xs, key=abs, reverse=p)"],
     "a lambda with one parameter": ["max(ks, key=dict(d).get)", "max(ks, key=lambda z, c=1: z)"],
-    "` is not compiled: use what": [
-        "{**d}",
-        "del x; y",
-        "with v: pass; x",
-        "with np.printoptions(): pass; x",
-        'with np.errstate(over="ignore", divide="raise"): pass; x',
-    ],
+    "to variables first": ["list(xs).sort(key=abs); x"],
     "pass the values themselves": ['print(f"{x}")'],
 }
 OBJECTS = {
     "filling the global": ["EMPTY_LIST.append(x)", "EMPTY_DICT[i] = x; x"],
     "in the global QUEUE": ["len(QUEUE)"],
-    "use numbers, arrays, lists, dicts or methods": expand("self.?", "queue forwarding intercepting"),
+    "use numbers, arrays, lists, dicts, sets or methods": expand("self.?", "queue forwarding intercepting"),
     "this defaultdict": ["self.nested[0]"],
     "of this object is not compiled": ["v.shape = 3; v", "self.doubling.value = x; x"],
     "use a plain attribute": ["self.cached", "self.cached = x; x"],
@@ -115,6 +103,35 @@ OBSTACLES = {
     case: fragment for table in (OPERANDS, SYNTAX, OBJECTS) for fragment, cases in table.items() for case in cases
 }
 
+# Obstacles for which no remedy is known, and the whole text of their notes
+WITHOUT_REMEDY = {
+    "np.save('file', v)": "save is not compiled",
+    "np.seterr(all='ignore')": "seterr is not compiled",
+    "old.seed(1)": "RandomState.seed is not compiled",
+    "v.resize(3)": "ndarray.resize is not compiled",
+    "window.rotate(1)": "deque.rotate is not compiled",
+    "arms.pop()": "set.pop is not compiled",
+    "np.vectorize(lambda z: z)": "`np.vectorize(lambda z: z)` is not compiled",
+    "z = self.fill_buffer; x": "this use of the function fill_buffer is not compiled",
+    "len(x)": "len(float) is not compiled in this form",
+    "{**d}": "`{**d}` is not compiled",
+    "del x; y": "`del x` is not compiled",
+    "with v: pass; x": "`with v:` is not compiled",
+    "with np.printoptions(): pass; x": "`with np.printoptions():` is not compiled",
+    'with np.errstate(divide="raise"): pass; x': "`with np.errstate(divide='raise'):` is not compiled",
+}
+
+# Obstacles, the only remedy in their notes, and the code that follows the remedy
+REMEDIED = {
+    "list(map(lambda z: 2 * z, ks))": ("use a list comprehension", "[2 * z for z in ks]"),
+    "list(filter(lambda z: z > 0, ks))": ("use a list comprehension", "[z for z in ks if z > 0]"),
+    "next(z for z in ks + [1] if z > 0)": ("write a loop", "c = 1; for z in ks[::-1]: c = z if z > 0 else c; c"),
+    "k in frozenset(ks)": ("use a set", "k in set(ks)"),
+    "[A[0, z] for z in arms]": ("for a set of numbers, loop over sorted(...)", "[z * k for z in sorted(arms)]"),
+    "self.fill_buffer(*(x,))[0]": ("name each item", "self.fill_buffer(x)[0]"),
+    "k is j": ("compare numbers with ==", "k == j"),
+}
+
 # These keep a whole class from being compiled, so each needs a compilation of its own.
 REFUSALS = {
     "z = [0]; c = z; c.append(x); z": "create it with such items",
@@ -127,7 +144,7 @@ REFUSALS = {
     "len(self.ring[0].ring)": "its own items refer",
 }
 
-GLOBALS = {"EMPTY_LIST": [], "EMPTY_DICT": {}, "QUEUE": {1}}
+GLOBALS = {"EMPTY_LIST": [], "EMPTY_DICT": {}, "QUEUE": frozenset([1])}
 
 
 class Forwarding:

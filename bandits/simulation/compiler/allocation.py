@@ -11,7 +11,7 @@ from .kinds import FLOAT
 from .memory import get_shape
 from .rules.arrays import as_numeric, cast_items
 from .subset import listed
-from .terms import Term, call, call_by_address, call_numba, in_order, reinterpret, require_equal
+from .terms import Term, call, call_numba, in_order, reinterpret, require_equal
 
 
 @listed(solve_allocation)
@@ -24,10 +24,10 @@ def _solve_allocation(cost: Term, information: Term, need: Term) -> Term | None:
     has_shape = require_equal(get_shape(program[1]), shape, "shapes that do not match")
     allocation = call_numba(np.zeros, shape[0])
 
-    # For arrays in C order, the check run in Python has already compiled the simplex.
+    # For arrays in C order, the check run in Python has already compiled the parts of the simplex.
     arrays = [*(call_numba(np.ascontiguousarray, x) for x in program), allocation]
     in_c_order = [reinterpret(x, x.kind.copy(layout="C")) for x in arrays]
-    is_solved = call_by_address(try_simplex.machine_code, in_c_order)  # type: ignore[attr-defined]  # of `Compiled`
+    is_solved = call(try_simplex, *in_c_order)
     cases: list[Rule] = [lambda allocation, *program: allocation, _solve_in_python]
     return branch([in_order(has_shape, is_solved)], cases, [allocation, *program])
 

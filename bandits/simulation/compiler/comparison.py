@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy as np
 
+from .decoding import make_decoder
 from .kinds import (
     DEQUE,
     DICT,
@@ -15,6 +16,7 @@ from .kinds import (
     NO_AXES,
     OBJECT,
     ROW,
+    SET,
     TEXT,
     UNION,
     Kind,
@@ -72,6 +74,8 @@ class Comparison:
             return type(value) is self._records.get_layout(kind).cls and self.find_difference(stored, value) is None
         if family in (NAMED, ROW):
             return self._are_equal(kind.content, stored, value.values() if family == NAMED else value)
+        if family == SET:
+            return bool(make_decoder(kind.content)(stored).keys() == value)
         if family == DICT:
             pairs = [part for pair in list_pairs(stored) for part in pair]
             return self._are_all_equal(parts * (len(pairs) // 2), pairs, [x for pair in value.items() for x in pair])

@@ -8,8 +8,8 @@ The first word is 1 if compiled code must not change the object. Each attribute 
 word that is 1 once the attribute is set, and then the value in numba's layout for the field's kind. `records` chooses
 the kinds and the offsets. Memory starts as zeros, which stand for None, and for "no reference to release".
 
-Arrays and NumPy's generators are shared with Python. Lists, dicts, deques and objects are *copied*, once each, so that
-two names for one list stay two names for one list. `Heap.close` releases all copies.
+Arrays and NumPy's generators are shared with Python. Lists, dicts, sets, deques and objects are *copied*, once each, so
+that two names for one list stay two names for one list. `Heap.close` releases all copies.
 
 A copy is right only while no Python code uses the original. So a value is *lasting* if it was there before the batch,
 as a global or a class attribute is. Its copy is read-only, and `Heap.has_outside_change` watches its original.
@@ -46,6 +46,7 @@ from .kinds import (
     NUMBER_KINDS,
     OBJECT,
     ROW,
+    SET,
     TEXT,
     UNION,
     UNKNOWN,
@@ -67,6 +68,7 @@ _FAMILIES: dict[type, tuple[str, ...]] = {
     deque: (DEQUE,),
     dict: (DICT, NAMED),
     defaultdict: (DICT,),
+    set: (SET,),
     tuple: ("tuple", ROW),
     range: (ROW,),
 }
@@ -134,7 +136,7 @@ class Heap:
             fields = self._records.find_layout(type(instance)).fields
             attributes = getattr(instance, "__dict__", {})
             for name in fields.keys() & attributes.keys():
-                if fields[name].is_assigned or isinstance(attributes[name], list | dict | deque):
+                if fields[name].is_assigned or isinstance(attributes[name], list | dict | set | deque):
                     del attributes[name]
             self._watch(instance, partial(_list_attributes, instance, list(fields)))
         return addresses
@@ -222,7 +224,7 @@ class Heap:
             self._write(address + list_offsets(kind.content)[position], kind.content[position], value)
         elif family in ("tuple", NAMED):
             self._write_parts(address, kind, value)
-        elif family in ("list", ROW, DEQUE, DICT):
+        elif family in ("list", ROW, DEQUE, DICT, SET):
             self._write_container(address, kind, value)
         else:
             transfer.write_value(address, kind, self._encode(kind, value))
@@ -275,8 +277,10 @@ class Heap:
             return
 
         self._unfinished.add(id(value))
-        item_kinds = _look_up_parts(kind.content if look_up_family(kind) == ROW else kind)
-        columns = (value, value.values()) if isinstance(value, dict) else (value,)
+        kind = kind.content if look_up_family(kind) in (ROW, SET) else kind
+        item_kinds = _look_up_parts(kind)
+        stored = dict.fromkeys(value, True) if isinstance(value, set) else value
+        columns = (stored, stored.values()) if isinstance(stored, dict) else (stored,)
         starts = [self.allocate(item_kind, len(value)) for item_kind in item_kinds]
         for start, item_kind, items in zip(starts, item_kinds, columns, strict=True):
             self._write_column(start, item_kind, items)

@@ -40,6 +40,7 @@ _MAX_DEPTH = 8  # of nested kinds: ``x = [x]`` in a loop would widen for ever
 OBJECT = "object"  # the address of a record
 UNION = "union"  # a value that has one of several kinds: an optional value for each, of which one is not None
 DICT = "dict"  # three lists: see `rules.dict_kernels`
+SET = "set"  # the dict from its members to True
 DEQUE = "deque"  # the list of its items, and the list [version, maximal length]
 NAMED = "dict by name"  # a dict whose keys are constant texts: the tuple of its values
 ROW = "tuple of any length"  # such as a learner's neighbours: a list
@@ -140,7 +141,7 @@ def make_dict_kind(key: Kind, value: Kind, factory: Hashable = None) -> Kind:
     """Return the kind of a dict, or with a factory that of a ``defaultdict``."""
     if not is_key(key):
         raise NotCompilable(
-            f"a dict with keys of type {describe(key)} is not compiled: use whole numbers, texts, or tuples of these"
+            f"a dict or set with keys of type {describe(key)} is not compiled: use ints, texts, or tuples of these"
         )
     return Tagged(DICT, types.Tuple([types.List(key), types.List(value), types.List(INT)]), factory)
 
@@ -167,9 +168,14 @@ def is_number(kind: Kind) -> bool:
     return all(member in NUMBERS for member in list_members(kind))
 
 
+def is_tuple(kind: Kind) -> bool:
+    """Return whether all values of a kind are tuples, though perhaps of several lengths."""
+    return all(isinstance(member, types.BaseTuple) for member in list_members(kind))
+
+
 def is_container(kind: Kind) -> bool:
-    """Return whether a kind is that of a list, dict or deque, which several names can share."""
-    return get_family(kind) in ("list", DICT, DEQUE)
+    """Return whether a kind is that of a list, dict, set or deque, which several names can share."""
+    return get_family(kind) in ("list", DICT, SET, DEQUE)
 
 
 def join(kinds: Iterable[Kind]) -> Kind:

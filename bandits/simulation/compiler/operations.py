@@ -22,7 +22,7 @@ from ...fast_paths import is_built_in
 from .kinds import INT, NUMBERS
 from .memory import store
 from .refusal import Location, NeedsWiderKind, NotCompilable
-from .subset import LISTED_ON, describe_unlisted
+from .subset import describe_unlisted
 from .terms import Term, as_address, call, in_order, make_intrinsic, stop
 
 _log = logging.getLogger(__name__)
@@ -72,7 +72,7 @@ class Operations:
                 self._refusals[number] = refusal.locate(location)
             except NumbaError:
                 _log.debug("numba refuses an operation at %s", location, exc_info=True)
-                self._refusals[number] = NotCompilable(f"these types are not compiled: use what {LISTED_ON}", location)
+                self._refusals[number] = NotCompilable("these types are not compiled", location)
             finally:
                 self._line = outer_line
 

@@ -57,7 +57,7 @@ _METHODS = {
         flatten item max mean min nonzero partition prod put ravel repeat reshape round searchsorted sort squeeze std
         sum swapaxes take tolist trace transpose var
     """,
-    "list": "count insert reverse sort",
+    "list": "count insert sort",
     "Generator": _NUMPY_DRAWS,
     "RandomState": _NUMPY_DRAWS,
     "Random": """

@@ -20,7 +20,7 @@ from .origins import ANY_ORIGIN, NUMPY, PYTHON, UNRESOLVED, Flows, Origin, Sourc
 from .pure_functions import is_distribution
 from .records import Records
 from .refusal import Location, NotCompilable
-from .subset import LISTED_ON
+from .subset import describe_obstacle
 from .terms import Term, in_order
 
 Operand = ast.expr | Term  # rewritten code, or a constant
@@ -31,7 +31,6 @@ INNER_CONTAINERS = "inner containers·"  # stands for a variable in the widening
 _REMEDIES: dict[type, str] = {
     **dict.fromkeys([ast.Import, ast.ImportFrom], "import at the top of the file"),
     **dict.fromkeys([ast.Lambda, ast.FunctionDef], "write a method"),
-    **dict.fromkeys([ast.Set, ast.SetComp], "use a list, or an array of bool"),
     **dict.fromkeys([ast.Try, ast.Match], "test the condition with if"),
     ast.GeneratorExp: "use a list comprehension",
     ast.NamedExpr: "assign in a statement of its own",
@@ -103,8 +102,8 @@ class Rewriter:
     def refuse(self, node: ast.expr | ast.stmt, remedy: str | None = None) -> NotCompilable:
         """Return the refusal of a piece of syntax."""
         text = ast.unparse(node).partition("\n")[0]
-        remedy = remedy or _REMEDIES.get(type(node), f"use what {LISTED_ON}")
-        return NotCompilable(f"`{text:.60}` is not compiled: {remedy}", self._locate(node))
+        reason = describe_obstacle(f"`{text:.60}`", remedy or _REMEDIES.get(type(node)))
+        return NotCompilable(reason, self._locate(node))
 
     def stop_at(self, node: ast.expr | ast.stmt, refusal: NotCompilable) -> ast.expr:
         """Return the code of an obstacle."""

@@ -11,17 +11,17 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, TypeVar
 
 from .cases import by_cases, has_cases
-from .kinds import ARM, UNKNOWN, describe, strip_none
+from .kinds import ARM, UNKNOWN, describe, get_family, strip_none
 from .refusal import NotCompilable
 from .terms import Term, as_term, convert, stop, untag
 
 R = TypeVar("R", bound=Callable[..., Term | None])
 
-LISTED_ON = 'the page "Compiled classes" lists'
 UNEXPECTED_NONE = "None: give the variable a value of its type from the start"
 REMEDIES = {
     "hasattr": "set the attribute to None in the constructor, and test for None",
-    "set": "use an array of bool",
+    "frozenset": "use a set",
+    "next": "write a loop",
     "map": "use a list comprehension",
     "filter": "use a list comprehension",
     "float32": "compute with float64, or leave out compiled=True",
@@ -93,7 +93,8 @@ def apply_rules(operation: object, operands: Sequence[Term], keywords: Mapping[s
     """Return the term of the first rule that covers some operands, which are no unions."""
     kinds = [operand.kind for operand in (*operands, *keywords.values())]
     entries = OPERATIONS.get(operation, [])
-    if UNKNOWN in kinds:  # an earlier operation has stopped
+    parts = [part for kind in kinds if get_family(kind) == "tuple" for part in kind]
+    if UNKNOWN in (*kinds, *parts):  # an earlier operation has stopped
         return stop("a value that does not exist")
 
     is_always_none = UNKNOWN in map(strip_none, kinds)
@@ -108,7 +109,7 @@ def apply_rules(operation: object, operands: Sequence[Term], keywords: Mapping[s
     if not entries:
         raise NotCompilable(describe_unlisted(name))
     parts = [*(describe(operand.kind) for operand in operands), *(f"{keyword}=..." for keyword in keywords)]
-    raise NotCompilable(f"{name}({', '.join(parts)}) is not compiled: use a form that {LISTED_ON}")
+    raise NotCompilable(f"{name}({', '.join(parts)}) is not compiled in this form")
 
 
 def _try_rules(entries: Sequence[_Entry], operands: Sequence[Term], keywords: Mapping[str, Term]) -> Term | None:
@@ -131,8 +132,12 @@ def name_operation(operation: object) -> str:
 
 def describe_unlisted(name: str) -> str:
     """Return the reason for a function or method that is not in the table."""
-    remedy = REMEDIES.get(name.rpartition(".")[2], f"move it to the constructor, or use what {LISTED_ON}")
-    return f"{name} is not compiled: {remedy}"
+    return describe_obstacle(name, REMEDIES.get(name.rpartition(".")[2]))
+
+
+def describe_obstacle(code: str, remedy: str | None) -> str:
+    """Return the reason for an obstacle. Give a remedy only if it works for every obstacle of its kind."""
+    return f"{code} is not compiled: {remedy}" if remedy else f"{code} is not compiled"
 
 
 def unwrap(term: Term) -> Term:

@@ -38,6 +38,9 @@ class Generated:
         self.table = {{0: 1, 2: 3}}
         self.groups = {{arm: [arm] for arm in range(4)}}
         self.window = deque([1], maxlen=5)
+        self.best = (0, 0.5)
+        self.ranking = []
+        self.seen = set()
 
     def select_arm(self):
         return int(np.argmax(self.means + np.array(self.alias) / 7) + self.count) % 4
@@ -48,7 +51,10 @@ class Generated:
     def log(self):
         lengths = len(self.history) + len(self.table) + len(self.groups[1])
         arrays = self.means.sum() + self.pulls.sum() + np.sum(self.values) + np.sum(self.window)
-        return {{"level": self.level * 1.0, "flag": self.flag + 0.0, "lengths": lengths, "arrays": arrays}}
+        order = self.best[0] + self.best[1] / 3 + len(self.seen) / 7
+        for score, arm in self.ranking:
+            order = order / 2 + score + arm
+        return {{"level": self.level * 1.0, "flag": self.flag + 0.0, "lengths": lengths, "arrays": arrays + order}}
 """
 
 # In a template, N stands for a number and I for an arm. A number may be an int at times, and a float at others.
@@ -69,6 +75,15 @@ STATEMENTS = """
     | self.values = [value // 2 + 1 for value in self.values] | self.pulls[self.means > 0.5] += 1
     | self.level = len([self.table.pop(key) for key in self.table if key == I and t % 19 == 0])
 """
+ORDER_STATEMENTS = """
+    self.best = min(self.best, ((N) % 3, (N) % 2)) | self.best = max(((N) % 2, I), self.best[::-1])
+    | self.flag = (N, I) <= self.best | self.flag = self.best != (1, N, I)[:2] | self.ranking.insert(I, ((N) % 3, I))
+    | self.ranking = sorted(self.ranking + [(round(reward), arm)], reverse=t % 2 == 0)[:6]
+    | self.ranking.sort(key=lambda pair: (pair[1] % 2, -pair[0])) | self.values.sort(key=lambda value: value % 2)
+    | self.level = max(zip(self.values, range(4)))[1] | self.history.insert(-(I), N) | del self.ranking[I :]
+    | self.level = min(range(4), key=lambda a: (self.pulls[a], -self.means[a]))
+    | self.best = (math.nan if t == 280 else reward, I) | self.seen.add(I) | self.seen -= {I, 0}
+"""
 TEMPLATES = {"N": (NUMBERS, ATOMS), "I": (ARMS, ARMS)}
 
 
@@ -78,12 +93,12 @@ def fill(templates, rng, depth):
     return re.sub(r"\b[NI]\b", lambda letter: f"({fill(TEMPLATES[letter[0]][depth > 0], rng, depth + 1)})", template)
 
 
-def write_class(seed, folder):
+def write_class(seed, statements, folder):
     rng = random.Random(seed)
     lines = []
     for _ in range(N_STATEMENTS):
         condition = rng.choice(["True", "t % 3", f"t > {LATE}", f"t > {LATE} and reward", f"t == {LATE + 9}"])
-        lines += [f"        if {condition}:", f"            {fill(STATEMENTS, rng, 0)}"]
+        lines += [f"        if {condition}:", f"            {fill(statements, rng, 0)}"]
 
     file = folder / f"generated_{seed}.py"
     file.write_text(MODULE.format(body="\n".join(lines)))
@@ -104,10 +119,11 @@ def play_or_fail(cls, compiled):
 
 
 @pytest.mark.slow
-def test_generated_classes_have_the_log_or_the_error_of_python(tmp_path):
+@pytest.mark.parametrize("statements", [STATEMENTS, ORDER_STATEMENTS], ids=["types", "order"])
+def test_generated_classes_have_the_log_or_the_error_of_python(statements, tmp_path):
     n_compiled = 0
     for seed in range(N_CLASSES):
-        cls = write_class(seed, tmp_path)
+        cls = write_class(seed, statements, tmp_path)
         expected, _ = play_or_fail(cls, False)
         actual, is_in_python = play_or_fail(cls, True)
 

@@ -1,4 +1,4 @@
-"""Inlined and omitted reference counts, and calls that move out of loops, give the results of Python."""
+"""Inlined reference counts, reused memory, and calls that move out of loops give the results of Python."""
 
 import math
 
@@ -7,6 +7,7 @@ import pytest
 from compiled_plays import COINS, Rotation, compare_with_python
 from llvmlite import binding
 
+from bandits import environment
 from bandits.numerics import numba_internals
 from bandits.simulation.compiler import reference_counts
 from bandits.simulation.compiler.rules import numbers
@@ -34,6 +35,31 @@ class ReplacesItsArrays(Rotation):
         return int(self.total) % self.n_arms
 
 
+class KeepsSomeValues(Rotation):
+    """Keeps some arrays, views and dicts of observations, and releases or changes the others."""
+
+    def __init__(self, n_arms):
+        super().__init__(n_arms)
+        self.views = [np.zeros(1)]
+        self.dicts = [{0: 0.0}]
+
+    def update(self, t, arm, observations):
+        values = np.arange(t % 70 + 1) * observations[arm]  # of every size that is reused, and larger
+        self.views.append((values + 1.0)[-2:])
+        del self.views[:-5]
+        if t % 3 == 0:
+            self.dicts[:-2] = []
+            self.dicts.append(observations)
+        elif t % 5 == 0:
+            observations[99] = observations.pop(arm)
+
+        total = float(np.sum([view.sum() for view in self.views]))
+        for kept in (self.dicts[0], self.dicts[-1], observations):
+            for seen, value in kept.items():
+                total = 0.5 * total + seen * value
+        self.arm = int(1000 * total) % self.n_arms
+
+
 @pytest.fixture
 def lost(monkeypatch):
     monkeypatch.setattr(numba_internals, "lost", set())
@@ -42,6 +68,13 @@ def lost(monkeypatch):
 
 def test_items_outlive_the_attribute_from_which_they_were_read():
     assert not compare_with_python(lambda register: (COINS, register(ReplacesItsArrays)))
+
+
+def test_values_that_a_class_keeps_are_not_reused(lost):
+    arms = environment("gaussian_side_observations", means=[0.1, 0.5, 0.3, 0.9, 0.2], graph="star")
+
+    assert not compare_with_python(lambda register: (arms, register(KeepsSomeValues)))
+    assert not lost
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""Parallel assignments, assertions of types, deep copies and the dict of observations, compiled and in Python.
+"""Parallel assignments, assertions, deep copies, sets and the dict of observations, compiled and in Python.
 
 PYTEST_DONT_REWRITE: the compiler would refuse a method whose assertions pytest has rewritten.
 """
@@ -83,9 +83,48 @@ class CopiesDeeply(Rotation):
         return {"total": self.frozen.sum()}  # the last bit depends on the order in memory
 
 
-@pytest.mark.parametrize("cls", [AssignsInParallel, AssertsTypes, CopiesDeeply])
+class KeepsSets(Rotation):
+    allowed = {0, 1, 3}  # noqa: RUF012 - as users write it
+
+    def __init__(self, n_arms):
+        super().__init__(n_arms)
+        self.active = self.alias = {0, 1}
+        self.failed = [set() for _ in range(n_arms)]  # still empty after the check run
+        self.last = None
+
+    def select_arm(self, t):
+        assert isinstance(self.active, set)
+        arms = sorted(self.alias & self.allowed | {2})
+        return arms[(t + len(self.failed[1])) % len(arms)]
+
+    def update(self, t, arm, reward):
+        if t > LATE and not reward:
+            self.failed[arm].add((t % 7, arm))
+        if (arm, reward) != self.last:
+            self.active -= {arm}
+            self.active.add(t % 4)
+        self.last = (arm, reward)
+
+
+@pytest.mark.parametrize("cls", [AssignsInParallel, AssertsTypes, CopiesDeeply, KeepsSets])
 def test_class_compiles_with_the_log_of_python(cls):
     assert compare_with_python(lambda register: (COINS, register(cls))) == []
+
+
+class ChangesSharedSet(Rotation):
+    seen = set(range(2))  # noqa: RUF012 - the fault
+
+    def select_arm(self, t):
+        if t == LATE:
+            self.seen.discard(1)
+            self.seen.add(1)
+        return len(self.seen)
+
+
+def test_change_of_a_class_attribute_that_is_a_set_is_left_to_python():
+    (note,) = compare_with_python(lambda register: (COINS, register(ChangesSharedSet)))
+
+    assert "a change of a global" in note
 
 
 class BecomesNumpyNumber(Rotation):

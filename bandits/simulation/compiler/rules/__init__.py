@@ -9,5 +9,7 @@ from . import (  # noqa: F401 - they register
     iterables,
     linear_algebra,
     numbers,
+    sets,
+    tuples,
     ufuncs,
 )

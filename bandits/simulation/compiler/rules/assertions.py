@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from ..cases import by_cases
-from ..kinds import ARM, BOOL, DEQUE, DICT, FLOAT, INT, NAMED, NO_AXES, OBJECT, ROW, UNKNOWN, describe
+from ..kinds import ARM, BOOL, DEQUE, DICT, FLOAT, INT, NAMED, NO_AXES, OBJECT, ROW, SET, UNKNOWN, describe
 from ..origins import NUMPY, PYTHON
 from ..records import SIMPLE_KINDS, Records
 from ..refusal import NotCompilable
@@ -27,6 +27,7 @@ _FAMILY_CLASSES: dict[str, list[type]] = {
     ROW: [tuple, range],
     NAMED: [dict],
     DEQUE: [deque],
+    SET: [set],
     "None": [NoneType],
     ARM.family: [int],
 }

@@ -9,7 +9,7 @@ import numpy as np
 
 from ....numerics.kernels import kernel
 from ..kinds import FLOAT, Kind
-from ..memory import make_null, require_kind
+from ..memory import make_null, remove_item, require_kind
 from ..unions import has_kind, read_number
 from .indexing import wrap_index
 from .numbers import check_whole
@@ -49,6 +49,26 @@ def append_all(items: list[T], more: list[T]) -> None:
     """Append the items of another list."""
     for item in more:
         items.append(item)
+
+
+@kernel
+def splice(items: list[T], part: slice, more: list[T]) -> None:
+    """Replace a slice of a list by the items of a new list, which is used up."""
+    start, stop, step = part.indices(len(items))
+    if step != 1:
+        raise ValueError("a change of a list's slice with a step")
+    append_all(more, items[max(start, stop) :])
+    while len(items) > start:
+        items.pop()
+    append_all(items, more)
+
+
+@kernel
+def trim_deque(queue: tuple[list[T], list[int]]) -> None:
+    """Remove the first items of a deque that exceeds its maximal length."""
+    items, counts = queue
+    while len(items) > counts[1]:
+        remove_item(items, 0)
 
 
 @kernel
@@ -115,6 +135,18 @@ def find_best(items: Iterable[float], is_maximum: bool) -> float:
         if read_number(item) > read_number(best) if is_maximum else read_number(item) < read_number(best):
             best = item
     return best
+
+
+@kernel
+def pick_best(pairs: list[tuple[float, T]], kind: Kind, is_maximum: bool) -> T:
+    """Return ``max`` or ``min`` with a key, from at least one pair (key, item). Stop at a key that is None."""
+    best = 0
+    best_key = read_number(require_kind(pairs[0][0], kind))
+    for position in range(1, len(pairs)):
+        key = read_number(require_kind(pairs[position][0], kind))
+        if key > best_key if is_maximum else key < best_key:
+            best, best_key = position, key
+    return pairs[best][1]
 
 
 @kernel

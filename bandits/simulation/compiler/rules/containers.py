@@ -19,7 +19,7 @@ import operator
 
 from numba import types
 
-from ..cases import branch, can_cast
+from ..cases import can_cast
 from ..kinds import (
     BOOL,
     DEQUE,
@@ -27,12 +27,14 @@ from ..kinds import (
     INT,
     NAMED,
     ROW,
+    SET,
     UNKNOWN,
     Kind,
     describe,
     find_member,
     get_family,
     is_number,
+    is_tuple,
     join,
     list_parts,
     map_parts,
@@ -58,6 +60,7 @@ from ..terms import (
     untag,
 )
 from . import container_kernels as kernels
+from . import tuples
 from .indexing import wrap_index
 from .iteration import get_item_kind, iterate
 
@@ -88,6 +91,8 @@ def fit(value: Term, kind: Kind) -> Term:
         *columns, index = split(untag(value))
         widened = map(fit, map(mark_new, columns), target.content)
         return convert(tag(as_term((*widened, index)), DICT, target.detail), kind)
+    if value.is_new and value.family == SET:
+        return convert(tag(fit(mark_new(untag(value)), target.content), SET), kind)
     raise request_widening(source, target)
 
 
@@ -162,8 +167,10 @@ def _read_list(items: Term, index: Term) -> Term | None:
 
 @listed(operator.getitem, on="tuple")
 def _read_tuple(items: Term, index: Term) -> Term | None:
+    if index.family == "slice" and index.constant is not VARIABLE:
+        return as_term(tuple(split(items)[index.constant]))
     if index.kind != INT:
-        return None
+        return _read_item(tag(collect_list(items), ROW), index)
     if index.constant is not VARIABLE and -len(items.kind) <= index.constant < len(items.kind):
         return split(items)[int(index.constant)]
     return _read_list(collect_list(items), index)
@@ -172,6 +179,8 @@ def _read_tuple(items: Term, index: Term) -> Term | None:
 @listed(operator.getitem, on=ROW)
 @listed(operator.getitem, on=DEQUE)
 def _read_item(items: Term, index: Term) -> Term | None:
+    if items.family == ROW and index.family == "slice":
+        return tag(apply(operator.getitem, untag(items), index), ROW)
     return _read_list(iterate(items), index) if index.kind == INT else None
 
 
@@ -181,16 +190,18 @@ def _read_range(numbers: Term, index: Term) -> Term | None:
 
 
 def search(iterable: Term, value: Term) -> Term:
-    """Return the first position of a number among some items, or -1."""
+    """Return the first position of a number or a tuple among some items, or -1."""
     items = iterate(iterable)
     if get_item_kind(items) == UNKNOWN:
         return _LAST
+    if is_tuple(get_item_kind(items)) and is_tuple(value.kind):
+        return call(tuples.find_tuple, items, value)
     if not is_number(get_item_kind(items)) or not is_number(value.kind):
-        raise NotCompilable(f"a search in {describe(iterable.kind)} is not compiled: search for a number among numbers")
+        raise NotCompilable(f"a search in {describe(iterable.kind)} is not compiled: search for a number or a tuple")
     return call(kernels.find_first, items, value)
 
 
-@listed("list.index()")
+@listed("list.index()", "deque.index()", "tuple.index()")
 def find_position(items: Term, value: Term, /) -> Term:
     """Return ``items.index(value)``."""
     position = search(items, value)
@@ -214,6 +225,28 @@ def _write_list(items: Term, index: Term, value: Term) -> Term | None:
 @listed("list.append()", on="list", keeps_unions=True)
 def _append(items: Term, item: Term, /) -> Term:
     return call(kernels.append, check_writeable(items), _fit_item(items, item))
+
+
+@listed("list.insert()", on="list", keeps_unions=True)
+def _insert(items: Term, index: Term, item: Term, /) -> Term | None:
+    index = unwrap(index)
+    if index.kind != INT:
+        return None
+    return _write_slice(items, call(slice, index, index), build_list(_fit_item(items, item)))
+
+
+@listed(operator.setitem, operator.delitem, on="list")
+def _write_slice(items: Term, index: Term, iterable: Term | None = None) -> Term | None:
+    if index.family != "slice":
+        return None
+    more = collect_list(iterable)
+    check_room(items, more.dtype)
+    return call(kernels.splice, check_writeable(items), index, fit(more, items.kind))
+
+
+@listed("list.reverse()")
+def _reverse_in_place(items: Term) -> Term:
+    return replace_items(items, _read_list(items, call(slice, None, None, -1)))
 
 
 @listed("list.extend()")
@@ -260,16 +293,18 @@ def _change_deque(queue: Term) -> Term:
 @listed("deque.append()", on=DEQUE, keeps_unions=True)
 def _append_to_deque(queue: Term, item: Term, /) -> Term:
     items = _change_deque(queue)
-    appended = _append(items, _fit_item(queue, item))
-    max_length = call(operator.getitem, split(untag(queue))[1], 1)
-    is_over = in_order(appended, call(operator.gt, call(len, items), max_length))
-    return branch([is_over], [lambda items: in_order(_pop_first(items), NOTHING), lambda items: NOTHING], [items])
+    return in_order(_append(items, _fit_item(queue, item)), call(kernels.trim_deque, untag(queue)))
 
 
-def _pop_first(items: Term) -> Term:
-    return apply("list.pop()", items, 0)
+@listed("deque.extend()")
+def _extend_deque(queue: Term, iterable: Term, /) -> Term:
+    more = collect_list(iterable)
+    check_room(queue, more.dtype)
+    return in_order(more, _extend(_change_deque(queue), more), call(kernels.trim_deque, untag(queue)))
 
 
-listed("deque.popleft()")(lambda queue: _pop_first(_change_deque(queue)))
+listed("deque.copy()")(lambda queue: tag(as_term(tuple(map(collect_list, split(untag(queue))))), DEQUE))
+listed("deque.remove()")(lambda queue, value, /: _remove(_change_deque(queue), value))
+listed("deque.popleft()")(lambda queue: apply("list.pop()", _change_deque(queue), 0))
 listed("deque.pop()")(lambda queue: _pop(_change_deque(queue)))
 listed("deque.clear()")(lambda queue: _clear(_change_deque(queue)))

@@ -140,6 +140,15 @@ def _write_dict(table: Term, key: Term, value: Term) -> Term | None:
     return call(dict_kernels.put_value, _open(table), _erase(key), fit(value, held))
 
 
+@listed("dict.update()")
+def _update(table: Term, other: Term, /) -> Term | None:
+    if other.family != DICT:
+        return None
+    check_room(table, *list_parts(other.kind))
+    keys, values = map(fit, (collect_list(other), collect_list(_view("values", other))), table.kind.content)
+    return call(dict_kernels.put_values, _open(table), _erase(keys), values) if keys.dtype != UNKNOWN else NOTHING
+
+
 @listed("dict.setdefault()", on=DICT, keeps_none=True)
 def _set_default(table: Term, key: Term, default: Term = NOTHING, /) -> Term:
     def insert(table: Term, key: Term, default: Term) -> Term:

@@ -9,9 +9,24 @@ from functools import partial, reduce
 from numba import types
 
 from ..cases import branch
-from ..kinds import BOOL, DEQUE, DICT, INT, NAMED, ROW, UNKNOWN, describe, is_number, join, strip_none
+from ..kinds import (
+    BOOL,
+    DEQUE,
+    DICT,
+    INT,
+    NAMED,
+    NUMBERS,
+    ROW,
+    SET,
+    UNKNOWN,
+    describe,
+    is_number,
+    is_tuple,
+    join,
+    strip_none,
+)
 from ..refusal import NotCompilable
-from ..subset import apply, listed
+from ..subset import apply, listed, unwrap
 from ..terms import (
     ZERO,
     Term,
@@ -29,8 +44,11 @@ from ..terms import (
     untag,
 )
 from . import container_kernels as kernels
-from .containers import collect_list, find_position, search
-from .iteration import DICT_VIEW, get_item_kind, iterate, iterate_in_loop
+from . import tuples
+from .containers import collect_list, fit, replace_items, search
+from .iteration import DICT_VIEW, get_item_kind, ignore_order, iterate, iterate_backwards, iterate_in_loop
+
+_EMPTY = "the extreme of an empty list"
 
 
 @listed(range)
@@ -53,9 +71,13 @@ def _zip(first: Term, *others: Term, strict: Term = ZERO) -> Term:
     return in_order(*checks, call(zip, *map(iterate_in_loop, (first, *others))))
 
 
-@listed(reversed, on="range")
-def _reverse(numbers: Term, /) -> Term:
-    return apply(operator.getitem, collect_list(numbers), call(slice, None, None, -1))
+@listed(reversed)
+def _reverse(items: Term, /) -> Term | None:
+    if items.family in ("range", "tuple", ROW):
+        return iterate_backwards(collect_list(items))
+    if items.family == "ndarray":
+        return iterate(apply(operator.getitem, items, call(slice, None, None, -1)))
+    return iterate_backwards(items) if items.family == "list" else None
 
 
 @listed(len)
@@ -94,41 +116,76 @@ def _sum(iterable: Term, /) -> Term | None:
 
 def _find_extreme(is_maximum: bool, first: Term, /, *others: Term) -> Term | None:
     if not others:
-        items = iterate(first)
+        items = iterate(ignore_order(first))
         if get_item_kind(items) == UNKNOWN:
-            return stop("the extreme of an empty list")
-        return call(kernels.find_best, items, is_maximum) if is_number(get_item_kind(items)) else None
+            return stop(_EMPTY)
+        if is_number(get_item_kind(items)):
+            return call(kernels.find_best, items, is_maximum)
+        return _pick_by_own_value(max if is_maximum else min, collect_list(items))
+
+    are_numbers = all(is_number(x.kind) for x in (first, *others))
+    if not are_numbers and not all(is_tuple(x.kind) for x in (first, *others)):
+        return None
 
     def keep_better(best: Term, other: Term) -> Term:
         kind = join([best.kind, other.kind])
-        is_better = apply(operator.gt if is_maximum else operator.lt, other, best)
-        return select(is_better, convert(other, kind), convert(best, kind))
+        is_better = (apply if are_numbers else tuples.compare)(operator.gt if is_maximum else operator.lt, other, best)
+        return select(is_better, fit(other, kind), fit(best, kind))
 
-    return reduce(keep_better, others, first) if all(is_number(x.kind) for x in (first, *others)) else None
+    return reduce(keep_better, others, first)
 
 
 def pick_by_key(function: object, pairs: Term, reverse: Term = ZERO) -> Term:
     """Return ``max``, ``min`` or ``sorted`` with a key, from the list of all pairs (key, item)."""
     if pairs.dtype == UNKNOWN:
-        return pairs if function is sorted else stop("the extreme of an empty list")
+        return pairs if function is sorted else stop(_EMPTY)
     keys, items = split(call(kernels.unzip, pairs))
     key_kind = strip_none(keys.dtype)  # dict.get may give None
     if key_kind == UNKNOWN:
-        return items if function is sorted else stop("the extreme of an empty list")
-    if not is_number(key_kind):
-        raise NotCompilable(f"a key of type {describe(keys.dtype)} is not compiled: return one number")
+        return items if function is sorted else stop(_EMPTY)
+    if not is_number(key_kind) and not is_tuple(key_kind):
+        raise NotCompilable(f"a key of type {describe(keys.dtype)} is not compiled: return a number or a tuple")
 
-    keys = call(kernels.read_numbers, keys, key_kind)
     if function is sorted:
+        if is_tuple(key_kind):
+            return call(kernels.reorder, items, call(tuples.sort_tuples, keys, apply(bool, reverse)))
+        keys = call(kernels.read_numbers, keys, key_kind)
         return call(kernels.reorder, items, call(kernels.sort_stably, keys, apply(bool, reverse)))
-    return apply(operator.getitem, items, find_position(keys, apply(function, keys)))
+
+    has_items = require(call(len, pairs), _EMPTY)
+    if is_tuple(key_kind):
+        return in_order(has_items, call(operator.getitem, items, call(tuples.find_best_tuple, keys, function is max)))
+    return in_order(has_items, call(kernels.pick_best, pairs, key_kind, function is max))
+
+
+def _pick_by_own_value(function: object, items: Term, reverse: Term = ZERO) -> Term | None:
+    is_ordered = is_number(items.dtype) or is_tuple(items.dtype) or items.dtype == UNKNOWN
+    return pick_by_key(function, collect_list(call(zip, items, items)), reverse) if is_ordered else None
 
 
 @listed(sorted)
 def _sort(iterable: Term, /, *, reverse: Term = ZERO) -> Term | None:
-    items = collect_list(iterable)
-    is_sortable = is_number(items.dtype) or items.dtype == UNKNOWN
-    return pick_by_key(sorted, collect_list(call(zip, items, items)), reverse) if is_sortable else None
+    return _pick_by_own_value(sorted, collect_list(ignore_order(iterable)), reverse)
+
+
+@listed("list.sort()")
+def _sort_in_place(items: Term, /, *, reverse: Term = ZERO) -> Term | None:
+    ordered = None if items.dtype in NUMBERS else _sort(items, reverse=reverse)  # the callback can sort NaN, too
+    return None if ordered is None else replace_items(items, ordered)
+
+
+def take_items(items: Term) -> Term:
+    """Begin ``items.sort(key=...)``: empty the list, and return its items."""
+    if unwrap(items).family != "list" and items.kind != UNKNOWN:
+        raise NotCompilable(f"sort with a key is not compiled for {describe(items.kind)}")
+    copied = apply("list.copy()", items)
+    return in_order(copied, apply("list.clear()", items), copied)
+
+
+def put_back_sorted(items: Term, reverse: Term, pairs: Term) -> Term:
+    """End ``items.sort(key=...)``, given the list of all pairs (key, item)."""
+    is_empty = require_equal(apply(len, items), 0, "a list that changes during its sort")
+    return in_order(is_empty, apply("list.extend()", items, pick_by_key(sorted, pairs, reverse)))
 
 
 def _test_items(wanted: bool, iterable: Term, /) -> Term | None:
@@ -146,7 +203,7 @@ listed(all)(partial(_test_items, False))
 
 @listed(operator.contains)
 def _test_membership(container: Term, value: Term) -> Term | None:
-    if container.family in (DICT, NAMED):
+    if container.family in (DICT, NAMED, SET):
         return None
     if container.family == "tuple":
         matches = [apply(bool, apply(operator.eq, item, value)) for item in split(container)]

@@ -7,12 +7,12 @@ from typing import Any
 
 from numba import types
 from numba.core import cgutils
-from numba.core.imputils import call_getiter
+from numba.core.imputils import RefType, call_getiter, iternext_impl
 from numba.cpython.listobj import ListInstance
 from numba.extending import lower_builtin, models, register_model
 
 from ..cases import by_cases
-from ..kinds import DEQUE, DICT, INT, NAMED, NUMBERS, ROW, UNKNOWN, Kind, describe, erase_tags
+from ..kinds import DEQUE, DICT, INT, NAMED, NUMBERS, ROW, SET, UNKNOWN, Kind, describe, erase_tags
 from ..refusal import NotCompilable
 from ..subset import apply, unwrap
 from ..terms import Code, Term, call, in_order, reinterpret, split, untag
@@ -39,7 +39,14 @@ def iterate(x: Term) -> Term:
         return {"keys": keys, "values": values}.get(x.kind.detail) or call(zip, keys, values)
     if isinstance(x.kind, types.IterableType) and (x.ndim != 1 or x.dtype in NUMBERS):
         return x
+    if x.family == SET:
+        raise NotCompilable("the order of a set is not compiled: for a set of numbers, loop over sorted(...)")
     raise NotCompilable(f"a loop over {describe(x.kind)} is not compiled: use a list, or an array of int or float")
+
+
+def ignore_order(x: Term) -> Term:
+    """Return an iterable for a rule whose result does not depend on the order of a set's members."""
+    return untag(x) if x.family == SET else x
 
 
 def iterate_in_loop(x: Term) -> Term:
@@ -107,3 +114,36 @@ def _advance(context: Code, builder: Code, signature: Any, values: Code) -> Code
     with cgutils.if_unlikely(builder, builder.icmp_signed("!=", version, iterator.version)):
         context.call_conv.return_user_exc(builder, RuntimeError, (_CHANGED,))
     return context.get_function("iternext", signature.return_type(kind.inner))(builder, [iterator.inner])
+
+
+def iterate_backwards(items: Term) -> Term:
+    """Return ``reversed(items)`` for a list. As in Python, a loop sees the changes of the list."""
+
+    def emit(context: Code, builder: Code, items: Code, length: Code) -> Code:
+        return cgutils.make_anonymous_struct(builder, [items, cgutils.alloca_once_value(builder, length)])
+
+    return Term(_BackwardIterator(items.kind), emit, [items, call(len, items)])
+
+
+class _BackwardIterator(types.SimpleIteratorType):
+    def __init__(self, items: Kind) -> None:
+        self.items = items
+        super().__init__(f"reversed {items}", items.dtype)
+
+
+@register_model(_BackwardIterator)
+def _build_backward_model(manager: Any, kind: _BackwardIterator) -> Any:
+    return models.StructModel(manager, kind, [("items", kind.items), ("n_left", types.EphemeralPointer(INT))])
+
+
+@lower_builtin("iternext", _BackwardIterator)
+@iternext_impl(RefType.BORROWED)
+def _step_back(context: Code, builder: Code, signature: Any, values: Code, result: Any) -> None:
+    iterator = context.make_helper(builder, signature.args[0], values[0])
+    items = ListInstance(context, builder, signature.args[0].items, iterator.items)
+    position = builder.sub(builder.load(iterator.n_left), cgutils.intp_t(1))
+    has_item = builder.icmp_unsigned("<", position, items.size)
+    result.set_valid(has_item)
+    with builder.if_then(has_item):
+        result.yield_(items.getitem(position))
+        builder.store(position, iterator.n_left)
