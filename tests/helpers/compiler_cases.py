@@ -272,7 +272,7 @@ SETS = [
     "min(arms), max(arms)",
     "z = arms.copy(); arms.add(i); arms.discard(k); sorted(arms), sorted(z)",
     "arms.remove(k); sorted(arms)",
-    "z = arms; z.clear(); arms.update(ks); sorted(z)",
+    "z = arms; arms.clear(); arms.update(ks); sorted(z)",
     "z = set(); z.add((k, 1)); z.add((1, 1)); (1, k) in z, sorted(z), max(z)",
     'z = {"a", "b" if p else "a"}; len(z), "b" in z',
     "sorted({k, 1, i}), sorted({z // 2 for z in ks}), sorted(set(n)), len(set(z for z in d)), len(set(arms))",

@@ -111,7 +111,7 @@ WITHOUT_REMEDY = {
     "v.resize(3)": "ndarray.resize is not compiled",
     "window.rotate(1)": "deque.rotate is not compiled",
     "arms.pop()": "set.pop is not compiled",
-    "np.vectorize(lambda z: z)": "`np.vectorize(lambda z: z)` is not compiled",
+    "np.vectorize(lambda a: a)": "`np.vectorize(lambda a: a)` is not compiled",
     "z = self.fill_buffer; x": "this use of the function fill_buffer is not compiled",
     "len(x)": "len(float) is not compiled in this form",
     "{**d}": "`{**d}` is not compiled",
@@ -125,7 +125,7 @@ WITHOUT_REMEDY = {
 REMEDIED = {
     "list(map(lambda z: 2 * z, ks))": ("use a list comprehension", "[2 * z for z in ks]"),
     "list(filter(lambda z: z > 0, ks))": ("use a list comprehension", "[z for z in ks if z > 0]"),
-    "next(z for z in ks + [1] if z > 0)": ("write a loop", "c = 1; for z in ks[::-1]: c = z if z > 0 else c; c"),
+    "next(z for z in ks + [1] if z > 0)": ("write a loop", "self.find_positive(ks + [1])"),
     "k in frozenset(ks)": ("use a set", "k in set(ks)"),
     "[A[0, z] for z in arms]": ("for a set of numbers, loop over sorted(...)", "[z * k for z in sorted(arms)]"),
     "self.fill_buffer(*(x,))[0]": ("name each item", "self.fill_buffer(x)[0]"),
@@ -219,6 +219,12 @@ class Unusual:
 
     def count_down(self, count):
         return self.count_down(count - 1) if count > 0 else 0
+
+    def find_positive(self, items):
+        for item in items:
+            if item > 0:
+                return item
+        return None
 
     def generate(self):
         yield 1
