@@ -2,31 +2,34 @@
 
     python benchmarks/speed/plain_forms.py
 
-Times are microseconds of CPU time for one round of one replication, the least of three runs. The last column is what
-the form's first run takes more than later runs: compilation and checks. The script then times a pull in every round,
-for each of 25 and 250 learners on the complete graph, and `solve_allocation` beside SciPy.
+Times are microseconds of CPU time for one round of one replication, the least of three runs. The agents for side
+observations play the four instances of `side_observations_quick`, and a last row gives their range. The last column is
+what the form's first run takes more than later runs: compilation and checks. The script then times a pull in every
+round, for each of 25 and 250 learners on the complete graph, and `solve_allocation` beside SciPy.
 """
 
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 from scipy.optimize import linprog
 
 from bandits import environment, load_plugin, register_agent, simulate, solve_allocation
+from bandits.experiments.side_information.side_observations_quick import EXPERIMENT as QUICK
 
 FOLDER = Path(__file__).parents[2] / "docs" / "algorithms"
-MEANS = [1, 0.8, 0.5, 0.3, 0.2, 0.6, 0.1, 0.4, 0.7, 0]
-CYCLE = environment("gaussian_side_observations", means=MEANS, graph="cycle", sigma=0.5)
-TEAM = environment("collaborative", n_learners=25, n_bandits=5, n_arms=20)
-STUDIES = {  # the environment, the horizon and the replications
-    "atsidakou": (CYCLE, 20_000, 32),
-    "lp_tracking": (CYCLE, 20_000, 32),
-    "chawla_context_unaware": (TEAM, 10_000, 16),
-    "chawla_context_aware": (TEAM, 10_000, 16),
+TEAM = environment("collaborative", n_learners=25, n_bandits=5, n_arms=20).named("25 learners")
+GRAPH_STUDY = (QUICK.environments, QUICK.horizon, QUICK.replications)
+TEAM_STUDY = ([TEAM], 10_000, 16)
+STUDIES = {  # the environments, the horizon and the replications
+    "atsidakou": GRAPH_STUDY,
+    "lp_tracking": GRAPH_STUDY,
+    "chawla_context_unaware": TEAM_STUDY,
+    "chawla_context_aware": TEAM_STUDY,
 }
 
 
@@ -65,6 +68,21 @@ def measure_agent(name: str, world: object, horizon: int, replications: int) -> 
     return measure(partial(simulate, world, name, horizon=horizon, replications=replications), horizon * replications)
 
 
+def compare_forms(name: str, worlds: Sequence[Any], horizon: int, replications: int) -> None:
+    """Print the times of a built-in agent and of its plain form on each environment, and their range."""
+    load_plugin(FOLDER / f"plain_{name}.py")
+    rows = []
+    for world in worlds:
+        built_in, _ = measure_agent(name, world, horizon, replications)
+        plain, first = measure_agent(f"plain_{name}", world, horizon, replications)
+        rows.append((built_in, plain, plain / built_in))
+        print(f"{name:24} {world.label:30} {built_in:8.2f} {plain:11.2f} {plain / built_in:6.1f} {first:8.1f} s")
+
+    if len(rows) > 1:
+        built_in, plain, ratio = (f"{min(column):.2f} to {max(column):.2f}" for column in zip(*rows, strict=True))
+        print(f"{name:24} range: built-in {built_in}, plain form {plain}, ratio {ratio}")
+
+
 def compare_solvers(k: int) -> None:
     rng = np.random.default_rng(0)
     programs = [
@@ -78,12 +96,9 @@ def compare_solvers(k: int) -> None:
 
 if __name__ == "__main__":
     warnings.filterwarnings("error", ".*plays in Python")
-    print("agent                    built-in  plain form  ratio  first run")
+    print(f"{'agent':24} {'environment':30} built-in  plain form  ratio  first run")
     for name, study in STUDIES.items():
-        load_plugin(FOLDER / f"plain_{name}.py")
-        built_in, _ = measure_agent(name, *study)
-        plain, first = measure_agent(f"plain_{name}", *study)
-        print(f"{name:24} {built_in:8.2f} {plain:11.2f} {plain / built_in:6.1f} {first:8.1f} s")
+        compare_forms(name, *study)
 
     for n in (25, 250):
         microseconds, _ = measure_agent("always_pulls", TEAM.with_parameters(n_learners=n), 2_000, 16)
