@@ -246,7 +246,7 @@ def _write_slice(items: Term, index: Term, iterable: Term | None = None) -> Term
 
 @listed("list.reverse()")
 def _reverse_in_place(items: Term) -> Term:
-    return replace_items(items, _read_list(items, call(slice, None, None, -1)))
+    return replace_items(items, apply(operator.getitem, items, call(slice, None, None, -1)))
 
 
 @listed("list.extend()")
