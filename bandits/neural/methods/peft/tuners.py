@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
+from bandits import checks
 from bandits.errors import BadParameter
 from bandits.neural.errors import UnsuitableMethod
 
@@ -159,6 +160,106 @@ class Full(Tuner):
         return model.requires_grad_()
 
 
+class GaLore(Full):
+    """GaLore: all weights are trained, and AdamW sees the linear layers' gradients at rank ``r`` (Zhao et al., 2024).
+
+    The defaults are those of the authors' example for GLUE.
+
+    Args:
+        r: Rank of the projected gradients.
+        update_proj_gap: Steps after which a projection is computed again.
+        scale: Factor of the steps of the projected matrices.
+    """
+
+    lr = 3e-4
+
+    def __init__(self, *, r: int = 4, update_proj_gap: int = 500, scale: float = 4.0) -> None:
+        self.r = checks.count("r", r, 1)
+        self.update_proj_gap = checks.count("update_proj_gap", update_proj_gap, 1)
+        self.scale = checks.positive("scale", scale)
+
+    def make_optimiser(self, weights: list[Tensor]) -> Any:
+        """Return GaLore's AdamW."""
+        from .fine_tuning.galore import GaLoreAdamW
+
+        projected = {layer.weight for layer in linear_layers(self.model).values()}
+        if projected.isdisjoint(weights):
+            raise UnsuitableMethod("the model has no linear layers whose gradients could be projected: use full")
+        matrices = [weight for weight in weights if weight in projected]
+        others = [weight for weight in weights if weight not in projected]
+        return GaLoreAdamW(matrices, others, self.lr, r=self.r, update_proj_gap=self.update_proj_gap, scale=self.scale)
+
+
+class BitFit(Tuner):
+    """BitFit: only the biases are trained, with those of the normalisations (Ben Zaken et al., 2022)."""
+
+    def adapt(self, model: Any) -> Any:
+        """Unfreeze the biases."""
+        towers = [] if model.get_output_embeddings() is None else list_towers(model)
+        unused = {weight for tower in towers for weight in tower.parameters()}
+        biases = {weight for name, weight in model.named_parameters() if name.endswith("bias") and weight.ndim == 1}
+        if biases <= unused:
+            raise UnsuitableMethod("the model has no biases to train: use a model like BERT, GPT-2 or ViT")
+        for bias in biases:
+            bias.requires_grad_()
+        return model
+
+
+class Houlsby(Tuner):
+    """Houlsby's adapters: bottlenecks after the attention and after the perceptron (Houlsby et al., 2019).
+
+    Args:
+        r: Units of a bottleneck.
+    """
+
+    def __init__(self, *, r: int = 64) -> None:
+        self.r = checks.count("r", r, 1)
+
+    def adapt(self, model: Any) -> Any:
+        """Add two adapters to each block."""
+        from .fine_tuning.bottlenecks import add_bottlenecks
+
+        return add_bottlenecks(model, "houlsby", self.r)
+
+
+class Pfeiffer(Tuner):
+    """Pfeiffer's adapter: a bottleneck after the perceptron (Pfeiffer et al., 2021).
+
+    Args:
+        r: Units of a bottleneck; by default, a sixteenth of the model's width.
+    """
+
+    def __init__(self, *, r: int | None = None) -> None:
+        self.r = None if r is None else checks.count("r", r, 1)
+
+    def adapt(self, model: Any) -> Any:
+        """Add an adapter to each block."""
+        from .fine_tuning.bottlenecks import add_bottlenecks
+
+        return add_bottlenecks(model, "pfeiffer", self.r)
+
+
+class ParallelAdapter(Tuner):
+    """Parallel adapter: a scaled bottleneck beside the perceptron (He et al., 2022), as in AdaptFormer.
+
+    The defaults are those of He et al. for GLUE. AdaptFormer has ``scale=0.1``.
+
+    Args:
+        r: Units of a bottleneck.
+        scale: Factor of the bottleneck's output.
+    """
+
+    def __init__(self, *, r: int = 16, scale: float = 2.0) -> None:
+        self.r = checks.count("r", r, 1)
+        self.scale = checks.positive("scale", scale)
+
+    def adapt(self, model: Any) -> Any:
+        """Add an adapter to each block."""
+        from .fine_tuning.bottlenecks import add_bottlenecks
+
+        return add_bottlenecks(model, "parallel_adapter", self.r, self.scale)
+
+
 class Peft(Tuner):
     """LoRA, or another method of the library peft, on all linear layers. The fields of its configuration are options.
 
@@ -294,5 +395,10 @@ def _list_fields(kind: str) -> dict[str, Any]:
 
 register_method("tuner", _declare_peft("lora", "lora"))
 register_method("tuner", TunerMethod(name="full", function=Full))
+register_method("tuner", TunerMethod(name="galore", function=GaLore))
+register_method("tuner", TunerMethod(name="bitfit", function=BitFit))
+register_method("tuner", TunerMethod(name="houlsby", function=Houlsby))
+register_method("tuner", TunerMethod(name="pfeiffer", function=Pfeiffer))
+register_method("tuner", TunerMethod(name="parallel_adapter", function=ParallelAdapter))
 register_method("tuner", TunerMethod(name="probe", function=Probe))
 register_method("tuner", TunerMethod(name="frozen", function=Frozen, control=True))
