@@ -24,6 +24,7 @@ T = TypeVar("T", bound="type[Tuner]")
 
 _VIRTUAL_TOKENS = 8  # of prompt tuning and its relatives, for which peft has no default
 _FITTED_FIELDS = "(fan_in_fan_out|seed|prng_key)$"  # `Peft.adapt` chooses these for the model or the replication
+_SCORE_UNITS = "units of scores"  # a key of a tuner that cannot be one of the user's attributes
 _NEEDS = {  # peft would silently train these as other methods
     "cpt": "a loss that the model computes itself",
     "shadow": "a loss that the model computes itself",
@@ -80,6 +81,20 @@ class Tuner:
 
         number = float(torch.as_tensor(value, dtype=torch.float64).detach().mean())
         get_logged(self)[getattr(self, "t", 0), metric] = number
+
+    def standardise(self, scores: Tensor) -> Tensor:
+        """Convert the scores of a regression, such as a penalty's ``inputs["targets"]``, to the units of ``logits``."""
+        if _SCORE_UNITS not in vars(self):
+            raise BadParameter("standardise needs the scores of a regression: use labels and tokens as they are")
+        centre: float
+        spread: float
+        centre, spread = vars(self)[_SCORE_UNITS]
+        return (scores - centre) / spread
+
+
+def set_score_units(tuner: Tuner, centre: float, spread: float) -> None:
+    """Give `Tuner.standardise` the mean and the standard deviation of the training scores."""
+    vars(tuner)[_SCORE_UNITS] = centre, spread
 
 
 def get_logged(tuner: Tuner) -> dict[tuple[int, str], float]:
