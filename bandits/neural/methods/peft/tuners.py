@@ -308,13 +308,16 @@ class Peft(Tuner):
         fields = _list_fields(self.kind)
         prompt_task = "FEATURE_EXTRACTION" if "num_virtual_tokens" in fields else None
         seed = int(torch.randint(2**31, ()))  # peft's own seeds are the same in every replication
+        writing_task = "SEQ_2_SEQ_LM" if model.config.is_encoder_decoder else "CAUSAL_LM"
         defaults = {
-            "task_type": "CAUSAL_LM" if model.can_generate() else prompt_task,
+            "task_type": writing_task if model.can_generate() else prompt_task,
             "target_modules": None if self.kind in ("ln_tuning", "trainable_tokens") else list(layers),
             "feedforward_modules": [],
             "fan_in_fan_out": any(isinstance(layer, Conv1D) for layer in layers.values()),
             "total_step": self.steps,
             "num_virtual_tokens": _VIRTUAL_TOKENS,
+            # peft would also make tokens for the decoder of an encoder-decoder, and never read them
+            "num_transformer_submodules": 1 if self.kind in ("prompt_tuning", "p_tuning") else None,
             **{name: seed for name in fields if re.search("(seed|prng_key)$", name)},
         }
         defaults = {name: value for name, value in defaults.items() if name in fields}

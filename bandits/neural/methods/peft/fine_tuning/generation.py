@@ -1,4 +1,4 @@
-"""Greedy generation of answers, in batches.
+"""Generation of answers in batches, greedily or by beam search.
 
 The forward pass of the training defines an answer. transformers' ``generate`` pads on the left and caches earlier
 tokens, which some methods do not allow. So ``generate`` is first compared with that forward pass, on two prompts.
@@ -11,6 +11,7 @@ import time
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from itertools import takewhile
 from typing import Any, NamedTuple
 
@@ -22,6 +23,7 @@ from torch.nn.utils.rnn import pad_sequence
 from bandits.analysis.results.grouping import group_by
 from bandits.errors import AdviceWarning
 from bandits.neural.devices import is_out_of_memory
+from bandits.neural.errors import UnsuitableMethod
 from bandits.neural.pipelines.folder import silence_libraries
 
 from ...diffusion.denoisers import SampleMetric
@@ -48,10 +50,14 @@ def generate_answers(
     max_new_tokens: int,
     report: Callable[[str], None] = lambda line: None,
     batch_rows: int = 0,
+    num_beams: int = 1,
 ) -> dict[int, Answer]:
     """Return the answer to each row's prompt; no answers if the model has diverged.
 
     ``report`` gets progress lines. ``batch_rows`` answers are generated at once; by default, as in a training pass.
+
+    Raises:
+        UnsuitableMethod: There are several beams, but the method's answers cannot come from ``generate``.
     """
     batch_rows = batch_rows or training.pass_rows
     task = training.task
@@ -64,14 +70,16 @@ def generate_answers(
         if not decoder.compute_logits(extremes[0][None]).isfinite().all():
             return answers
 
-        decode = decoder.decode_with_cache
+        decode: Callable[..., Any] = partial(decoder.decode_with_cache, num_beams=num_beams)
         groups = [rows]
         if decoder.has_virtual_tokens or not decoder.agrees_with_training(extremes):
             groups = list(group_by(rows, lambda row: len(prompts[row])).values())  # equal lengths need no padding
             if not decoder.agrees_with_training(extremes[:1]):
+                reason = "this method has no generate() that agrees with its forward pass"
+                if num_beams > 1:
+                    raise UnsuitableMethod(f"num_beams is {num_beams}, but {reason}: leave out num_beams")
                 decode = decoder.decode_without_cache
-                advice = "generation is slow, because this method has no generate() that agrees with its forward pass"
-                warnings.warn(advice, AdviceWarning, stacklevel=1)
+                warnings.warn(f"generation is slow, because {reason}", AdviceWarning, stacklevel=1)
 
         due_at = time.monotonic()
         for group in groups:
@@ -109,10 +117,14 @@ class _Decoder(NamedTuple):
         """Whether peft puts tokens before the prompt. Padding would come between these tokens and the prompt."""
         return any(config.is_prompt_learning for config in getattr(self.model, "peft_config", {}).values())
 
-    def compute_logits(self, tokens: Tensor) -> Any:
-        """Return the logits of the training's forward pass, for tokens (n, length) without padding."""
+    def compute_logits(self, tokens: Tensor, n_written: int = 0) -> Any:
+        """Return the logits of the training's forward pass, for unpadded prompts that ``n_written`` tokens follow."""
         tokens = tokens.to(self.device)
-        return self.task.apply(self.model, {"input_ids": tokens, "attention_mask": torch.ones_like(tokens)})
+        inputs = {}
+        if self.task.has_encoder_decoder:
+            tokens, written = tokens.tensor_split([tokens.shape[1] - n_written], 1)
+            inputs["decoder_input_ids"] = self.task.prepend_decoder_start(written)
+        return self.task.apply(self.model, {"input_ids": tokens, "attention_mask": torch.ones_like(tokens), **inputs})
 
     def agrees_with_training(self, prompts: list[Tensor]) -> bool:
         """Return whether ``generate`` on a batch gives the first prompt the logits of the training's forward pass."""
@@ -126,21 +138,22 @@ class _Decoder(NamedTuple):
             return False
         found = torch.stack(output.logits)[:, 0]
         tokens = torch.cat([prompts[0], output.sequences[0, -len(found) : -1].cpu()])
-        expected = self.compute_logits(tokens[None])[0, -len(found) :]
+        expected = self.compute_logits(tokens[None], len(found) - 1)[0, -len(found) :]
         tolerance = _MIXED_TOLERANCE if self.task.is_mixed else _TOLERANCE
         return bool(((found - expected).std(1) <= tolerance * expected.std(1)).all())
 
-    def decode_with_cache(self, prompts: list[Tensor], n_tokens: int) -> Any:
+    def decode_with_cache(self, prompts: list[Tensor], n_tokens: int, num_beams: int = 1) -> Any:
         """Return at most ``n_tokens`` new tokens for each prompt, by ``generate``."""
-        output = self._generate(prompts, n_tokens, eos_token_id=self.end_tokens or None)
-        return output.sequences[:, max(map(len, prompts)) :]
+        output = self._generate(prompts, n_tokens, eos_token_id=self.end_tokens or None, num_beams=num_beams)
+        n_given = 1 if self.task.has_encoder_decoder else max(map(len, prompts))
+        return output.sequences[:, n_given:]
 
     def decode_without_cache(self, prompts: list[Tensor], n_tokens: int) -> Any:
         """Return the new tokens for prompts of one length, by a whole forward pass for each token."""
         tokens = torch.stack(prompts)
         start = tokens.shape[1]
-        for _ in range(n_tokens):
-            tokens = torch.cat([tokens, self.compute_logits(tokens)[:, -1:].argmax(2).cpu()], 1)
+        for n_written in range(n_tokens):
+            tokens = torch.cat([tokens, self.compute_logits(tokens, n_written)[:, -1:].argmax(2).cpu()], 1)
             if torch.isin(tokens[:, start:], torch.tensor(self.end_tokens)).any(1).all():
                 break
         return tokens[:, start:]
@@ -152,7 +165,8 @@ class _Decoder(NamedTuple):
         return Answer(text, is_cut=len(kept) == len(tokens))
 
     def _generate(self, prompts: list[Tensor], n_tokens: int, **options: Any) -> Any:
-        tokens = pad_sequence(prompts, batch_first=True, padding_value=PADDING, padding_side="left").to(self.device)
+        side = "right" if self.task.has_encoder_decoder else "left"
+        tokens = pad_sequence(prompts, batch_first=True, padding_value=PADDING, padding_side=side).to(self.device)
         inputs = {"input_ids": tokens.clamp(min=0), "attention_mask": (tokens != PADDING).long()}
         with self.task.autocast(self.device):
             return self.model.generate(**inputs, max_new_tokens=n_tokens, return_dict_in_generate=True, **options)
@@ -170,7 +184,9 @@ def _open_decoder(training: FineTuning) -> Iterator[_Decoder]:
     for layer, config in configs.items():
         named = config.eos_token_id if isinstance(config.eos_token_id, list) else [config.eos_token_id]
         end_tokens |= task.tokenizer.added_tokens_decoder.keys() & named
-        layer.generation_config = GenerationConfig(do_sample=False, use_cache=True, pad_token_id=0)
+        layer.generation_config = GenerationConfig(
+            do_sample=False, use_cache=True, pad_token_id=0, decoder_start_token_id=task.decoder_start
+        )
 
     try:
         with evaluating(model), parametrize.cached(), silence_libraries():

@@ -7,7 +7,10 @@ from torch import nn
 
 from bandits.text.wording import file_size
 
+from .quantisation import list_quantised_layers
+
 _TRAINED_BYTES = 16  # of a weight, its gradient and AdamW's two moments
+_PROJECTED_BYTES = 8  # of a weight and its gradient under GaLore, whose moments are small
 _USABLE_SHARE = 0.9  # of a GPU's memory; CUDA and the activations of one row need the rest
 
 
@@ -19,13 +22,20 @@ def keep_in_float32(model: nn.Module) -> None:
     for weight in model.parameters():
         if weight.requires_grad and weight.dtype == torch.bfloat16:
             weight.data = weight.data.float()
+    for layer in list_quantised_layers(model):
+        if layer.bias is not None and layer.bias.requires_grad:  # bitsandbytes converts a bias to this type, for good
+            layer.compute_dtype = torch.float32
 
 
-def suggest_remedy(model: nn.Module, device: torch.device, *, pass_rows: int, is_mixed: bool) -> str:
+def suggest_remedy(
+    model: nn.Module, device: torch.device, *, pass_rows: int, is_mixed: bool, is_projected: bool = False
+) -> str:
     """Return the advice for a training that has run out of memory, with ``pass_rows`` rows in a forward pass."""
     n_trained = sum(weight.numel() for weight in model.parameters() if weight.requires_grad)
     n_frozen = sum(weight.numel() for weight in model.parameters()) - n_trained
-    least = _TRAINED_BYTES * n_trained + torch.bfloat16.itemsize * n_frozen
+    n_packed = sum(layer.weight.numel() for layer in list_quantised_layers(model))  # each is one byte
+    least = (_PROJECTED_BYTES if is_projected else _TRAINED_BYTES) * n_trained
+    least += torch.bfloat16.itemsize * (n_frozen - n_packed) + n_packed
     if device.type == "cuda" and least > _USABLE_SHARE * torch.cuda.get_device_properties(device).total_memory:
         return (
             f"The weights, with gradients and AdamW, need {file_size(least)} at any batch size: use a larger GPU or "

@@ -1,0 +1,73 @@
+"""A frozen base in four bits, as in QLoRA (Dettmers et al., 2023), through bitsandbytes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import torch
+from torch import nn
+from torch.nn.utils import parametrize
+
+from bandits.errors import with_user_line
+from bandits.neural.devices import is_out_of_memory
+from bandits.neural.errors import UnsuitableMethod
+
+from ..tuners import Full, Peft, Tuner
+
+_REWRITING_INITIALISATIONS = ("pissa", "olora", "corda", "loftq")  # of LoRA, which subtract the adapter from the base
+_REMEDY = "leave out quantisation, or use a method such as lora"
+
+
+def make_loading_options(dtype: torch.dtype, device: torch.device) -> dict[str, Any]:
+    """Return the options with which ``from_pretrained`` quantises each matrix as soon as it is read."""
+    from transformers import BitsAndBytesConfig
+
+    config: Any = BitsAndBytesConfig
+    four_bits = {"bnb_4bit_quant_type": "nf4", "bnb_4bit_use_double_quant": True, "bnb_4bit_compute_dtype": dtype}
+    return {"quantization_config": config(load_in_4bit=True, **four_bits), "device_map": device}
+
+
+def list_quantised_layers(model: nn.Module) -> list[Any]:
+    """Return the layers whose matrices have four bits."""
+    return [layer for layer in model.modules() if "quant_state" in vars(layer)]
+
+
+def list_constants(model: nn.Module) -> list[Any]:
+    """Return the attributes of both levels of quantisation, whose scales and codes are neither weights nor buffers."""
+    states = [layer.weight.quant_state for layer in list_quantised_layers(model)]
+    return [vars(level) for state in states for level in (state, state.state2) if level is not None]
+
+
+def keep_differentiable(model: nn.Module) -> None:
+    """Stop bitsandbytes from repacking matrices in an evaluation on CPUs with AVX-512: that form has no gradient."""
+    for layer in list_quantised_layers(model):
+        layer.support_avx512bf16_for_cpu = False
+
+
+@contextmanager
+def guard_matrices(tuner: Tuner, model: nn.Module) -> Iterator[None]:
+    """Refuse a method whose `adapt`, in this block, would train, rewrite or misread quantised matrices."""
+    layers = list_quantised_layers(model)
+    if not layers:
+        yield
+        return
+
+    refusal = UnsuitableMethod(f"this method changes the base's matrices, which nf4 fixes in four bits: {_REMEDY}")
+    options = {**tuner.preset, **tuner.options} if isinstance(tuner, Peft) else {}
+    if isinstance(tuner, Full) or str(options.get("init_lora_weights")).startswith(_REWRITING_INITIALISATIONS):
+        raise refusal
+
+    before = [(layer.weight.data_ptr(), layer.weight._version) for layer in layers]
+    try:
+        yield
+    except RuntimeError as error:
+        if is_out_of_memory(error):
+            raise
+        cause = with_user_line(error, 200)
+        raise UnsuitableMethod(f"adapt fails on matrices that nf4 packs in four bits ({cause}): {_REMEDY}") from error
+    if any(parametrize.is_parametrized(layer, "weight") for layer in layers):
+        raise refusal
+    if before != [(layer.weight.data_ptr(), layer.weight._version) for layer in layers]:
+        raise refusal
