@@ -30,7 +30,7 @@ _NEEDS = {  # peft would silently train these as other methods
     "shadow": "a loss that the model computes itself",
     "eva": "an initialisation from data",
     "lora_ga": "an initialisation from data",
-    "qalora": "a quantised model",
+    "qalora": "a model that GPTQ has quantised",
 }
 
 

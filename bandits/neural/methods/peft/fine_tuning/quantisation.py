@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -16,7 +17,13 @@ from bandits.neural.errors import UnsuitableMethod
 
 from ..tuners import Full, Peft, Tuner
 
-_REWRITING_INITIALISATIONS = ("pissa", "olora", "corda", "loftq")  # of LoRA, which subtract the adapter from the base
+_REWRITING_INITIALISATIONS = (
+    "pissa",
+    "olora",
+    "corda",
+    "astra",
+    "loftq",
+)  # of LoRA, which subtract the adapter from the base
 _REMEDY = "leave out quantisation, or use a method such as lora"
 
 
@@ -59,7 +66,7 @@ def guard_matrices(tuner: Tuner, model: nn.Module) -> Iterator[None]:
     if isinstance(tuner, Full) or str(options.get("init_lora_weights")).startswith(_REWRITING_INITIALISATIONS):
         raise refusal
 
-    before = [(layer.weight.data_ptr(), layer.weight._version) for layer in layers]
+    before = _hash_matrices(layers)
     try:
         yield
     except RuntimeError as error:
@@ -67,7 +74,9 @@ def guard_matrices(tuner: Tuner, model: nn.Module) -> Iterator[None]:
             raise
         cause = with_user_line(error, 200)
         raise UnsuitableMethod(f"adapt fails on matrices that nf4 packs in four bits ({cause}): {_REMEDY}") from error
-    if any(parametrize.is_parametrized(layer, "weight") for layer in layers):
+    if any(parametrize.is_parametrized(layer, "weight") for layer in layers) or _hash_matrices(layers) != before:
         raise refusal
-    if before != [(layer.weight.data_ptr(), layer.weight._version) for layer in layers]:
-        raise refusal
+
+
+def _hash_matrices(layers: list[Any]) -> list[int]:
+    return [zlib.crc32(layer.weight.data.cpu().numpy().tobytes()) for layer in layers]
