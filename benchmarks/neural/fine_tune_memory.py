@@ -4,6 +4,8 @@
 
 The study's own loop makes two steps on fake tensors, which have shapes but no data, with the CPU's kernels. The peaks
 with two and three layers are extrapolated to all layers. CUDA's context and fragmentation are not counted.
+bitsandbytes cannot quantise fake tensors. So the peak with NF4 is that of bfloat16, with the matrices at their packed
+size, and with one matrix that is unpacked for its product.
 """
 
 from __future__ import annotations
@@ -21,9 +23,11 @@ from transformers import AutoModelForCausalLM, LlamaConfig
 
 from bandits import trial
 from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
+from bandits.neural.plugins import linear_layers
 
 LENGTH = 512
 SETTINGS = [("lora", "float32", 0), ("lora", "bfloat16", 2), ("lora", "bfloat16", 1), ("full", "bfloat16", 1)]
+NF4_BYTES = 1 / 2 + 1 / 64 + 4 / (64 * 256)  # of a weight: a byte scales 64 weights, and a float scales 256 such bytes
 
 
 class PeakMemory(TorchDispatchMode):
@@ -81,12 +85,23 @@ def calculate_peak(method: str, precision: str, micro_batch: int, layers: int) -
     return memory.peak / 1e9
 
 
+def calculate_nf4_saving() -> float:
+    """Return the GB that NF4 saves against bfloat16."""
+    with torch.device("meta"):
+        sizes = [
+            layer.weight.numel() for layer in linear_layers(AutoModelForCausalLM.from_config(LlamaConfig())).values()
+        ]
+    return ((2 - NF4_BYTES) * sum(sizes) - 2 * max(sizes)) / 1e9
+
+
 def main() -> None:
     """Print the peak of each setting."""
     for setting in SETTINGS:
         two, three = (calculate_peak(*setting, layers) for layers in (2, 3))
         peak = two + (three - two) * (LlamaConfig().num_hidden_layers - 2)
         print("{}, precision={}, micro_batch={}:".format(*setting), f"{peak:.1f} GB", flush=True)
+        if setting == ("lora", "bfloat16", 1):
+            print(f"the same with quantisation=nf4: {peak - calculate_nf4_saving():.1f} GB", flush=True)
 
 
 if __name__ == "__main__":

@@ -105,6 +105,7 @@ NEURAL_NAMES = {
     "methods.diffusion.constrained.study": "gaussian_prior",
     "methods.language.exact_language": "Language bound sampled",
     "methods.language.learning": "load_language_model",
+    "methods.peft.fine_tuning.bottlenecks": "load_bottlenecks",
     "methods.peft.retrainers": "register_retrainer",
     "methods.peft.reader_tasks": "Group",
     "methods.unlearning.methods": "register_unlearner",

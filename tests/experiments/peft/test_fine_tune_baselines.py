@@ -9,7 +9,7 @@ import fine_tune_fixtures
 import numpy as np
 import pytest
 import torch
-from fine_tune_fixtures import compute_plain_loss, load_base, play, prepare
+from fine_tune_fixtures import compute_plain_loss, load_base, load_from_guide, play, prepare
 from safetensors.torch import load_file
 from torch.nn.functional import gelu, linear
 
@@ -20,6 +20,7 @@ from bandits.neural.methods.peft.fine_tuning.bottlenecks import add_bottlenecks,
 from bandits.neural.methods.peft.fine_tuning.galore import GaLoreAdamW
 from bandits.neural.methods.peft.fine_tuning.loop import FineTuning
 from bandits.neural.methods.peft.tuners import BitFit
+from bandits.neural.plugins import register_tuner
 from bandits.neural.trials import checkpoints
 from bandits.neural.trials.cells import TrialCell
 from bandits.neural.trials.job import TrialJob
@@ -271,3 +272,24 @@ def test_snippet_of_the_reference_loads_kept_bottlenecks(declare, tmp_path):
 def test_bad_option_is_refused(declare, method, options, message):
     with pytest.raises(BadParameter, match=message):
         declare(method=method, options=options).build().check()
+
+
+def test_l1_penalty_of_the_reference_compares_standardised_scores(declare, tmp_path):
+    load_from_guide("my_l1.py", tmp_path, "reference/fine-tuning.md")
+    spec = declare("scores", method="withl1", steps=30, lr=0.003)
+    training = prepare(spec)
+    scores = training.task.y[training.task.parts["train"]]
+
+    torch.testing.assert_close(training.tuner.standardise(scores), (scores - scores.mean()) / scores.std(correction=0))
+    assert play(spec)[0]["loss"] < 1.5 * scores.var()
+    with pytest.raises(BadParameter, match="standardise needs the scores of a regression"):
+        declare(method="withl1").build().check()
+
+
+def test_users_own_standardise_keeps_its_meaning(declare):
+    @register_tuner
+    class Own(BitFit):
+        def standardise(self):
+            raise AssertionError("the study must not call this method")
+
+    assert play(declare("scores", method="own"))[0] == play(declare("scores", method="bitfit"))[0]
