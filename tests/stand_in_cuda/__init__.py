@@ -27,8 +27,10 @@ A test that also holds on real hardware takes the fixture ``gpu`` of `neural_fix
 from __future__ import annotations
 
 import atexit
+import importlib
+import warnings
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 
 import torch
 
@@ -41,6 +43,9 @@ from .state import Cuda
 @contextmanager
 def strict_cuda(gpus: int = 1, memory: int = 16 * 2**30) -> Iterator[Cuda]:
     """Simulate ``gpus`` devices with ``memory`` bytes each."""
+    with suppress(ImportError), warnings.catch_warnings(action="ignore"):
+        importlib.import_module("bitsandbytes")  # peft imports it later, when it would look for CUDA's real functions
+
     cuda = Cuda(gpus, memory)
     with patched_torch(cuda), KernelMode(cuda), PlacementMode(cuda):
         yield cuda

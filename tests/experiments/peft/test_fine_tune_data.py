@@ -13,7 +13,7 @@ from PIL import Image
 
 from bandits.errors import BadParameter
 from bandits.neural.methods.peft.fine_tuning.source import Source, hash_files
-from bandits.neural.methods.peft.fine_tuning.tasks import load_task
+from bandits.neural.methods.peft.fine_tuning.tasks import describe_questions, load_task
 
 tokenizers = pytest.importorskip("tokenizers")
 transformers = pytest.importorskip("transformers")
@@ -288,7 +288,7 @@ def test_prompt_for_generation_does_not_depend_on_the_length_of_the_answer(read)
     task = read({"train.csv": rows, "test.csv": rows[7:]}, length=9, generates=True)
 
     assert list_questions(task) == [(prompt, "z" * 20) for prompt in ("abcdefgh", "abcdefghi", "bcdefghij")]
-    assert "generated from the prompt's last length=9 tokens: 1 test row" in task.description
+    assert "generated from the prompt's last length=9 tokens: 1 test row" in describe_questions(task, 1)
 
 
 def test_prompt_includes_what_a_template_writes_before_every_answer(read):

@@ -83,10 +83,10 @@ def declare(tmp_path_factory):
     return lambda **changes: trial("fine_tune", **parameters | changes)
 
 
-def train_and_generate(training):
+def train_and_generate(training, num_beams=1):
     training.train(Batch(3, [0], training.device), with_curves=False)
     rows = training.task.select_questions(training.task.division.parts["test"])
-    answers = generation.generate_answers(training, rows, N_TOKENS)
+    answers = generation.generate_answers(training, rows, N_TOKENS, num_beams=num_beams)
     return [answers[row].text for row in rows]
 
 
@@ -114,6 +114,16 @@ def test_answers_equal_those_of_unbatched_generate(declare, tmp_path, method, pr
     with warnings.catch_warnings(action="error", category=AdviceWarning):
         assert train_and_generate(training) == generate_singly(training, training.tuner.model)
     assert training.tuner.model.generation_config.repetition_penalty == 5
+
+
+@pytest.mark.parametrize("method", ["lora", pytest.param("prefix_tuning", marks=slow)])
+def test_beam_search_on_padded_prompts_equals_that_of_unbatched_generate(declare, method):
+    training = prepare(declare(method=method))
+
+    answers = train_and_generate(training, num_beams=3)
+
+    assert answers == generate_singly(training, training.tuner.model, num_beams=3)
+    assert answers != generate_singly(training, training.tuner.model)
 
 
 @slow

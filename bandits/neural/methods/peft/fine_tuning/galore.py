@@ -28,7 +28,8 @@ class GaLoreAdamW(torch.optim.Optimizer):
         self, matrices: list[Tensor], others: list[Tensor], lr: float, *, r: int, update_proj_gap: int, scale: float
     ) -> None:
         projected = {"params": matrices, "r": r, "update_proj_gap": update_proj_gap, "scale": scale}
-        super().__init__([projected, {"params": others}], {"lr": lr, "weight_decay": 0.0})
+        groups: list[dict[str, Any]] = [projected, {"params": others}]
+        super().__init__(groups, {"lr": lr, "weight_decay": 0.0})
 
     @torch.no_grad()
     def step(self) -> None:  # type: ignore[override]

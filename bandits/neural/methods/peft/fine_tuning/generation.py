@@ -11,7 +11,6 @@ import time
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from functools import partial
 from itertools import takewhile
 from typing import Any, NamedTuple
 
@@ -66,11 +65,11 @@ def generate_answers(
     extremes = [prompts[rows[-1]], prompts[rows[0]]][:batch_rows]
 
     answers: dict[int, Answer] = {}
-    with _open_decoder(training) as decoder:
+    with _open_decoder(training, num_beams) as decoder:
         if not decoder.compute_logits(extremes[0][None]).isfinite().all():
             return answers
 
-        decode: Callable[..., Any] = partial(decoder.decode_with_cache, num_beams=num_beams)
+        decode = decoder.decode_with_cache
         groups = [rows]
         if decoder.has_virtual_tokens or not decoder.agrees_with_training(extremes):
             groups = list(group_by(rows, lambda row: len(prompts[row])).values())  # equal lengths need no padding
@@ -105,12 +104,13 @@ def compute_answer_metrics(
 
 
 class _Decoder(NamedTuple):
-    """A model in evaluation mode, and the tokens that end an answer."""
+    """A model in evaluation mode, the tokens that end an answer, and the beams of the search."""
 
     model: Any
     task: Task
     device: torch.device
     end_tokens: list[int]
+    num_beams: int
 
     @property
     def has_virtual_tokens(self) -> bool:
@@ -142,9 +142,9 @@ class _Decoder(NamedTuple):
         tolerance = _MIXED_TOLERANCE if self.task.is_mixed else _TOLERANCE
         return bool(((found - expected).std(1) <= tolerance * expected.std(1)).all())
 
-    def decode_with_cache(self, prompts: list[Tensor], n_tokens: int, num_beams: int = 1) -> Any:
+    def decode_with_cache(self, prompts: list[Tensor], n_tokens: int) -> Any:
         """Return at most ``n_tokens`` new tokens for each prompt, by ``generate``."""
-        output = self._generate(prompts, n_tokens, eos_token_id=self.end_tokens or None, num_beams=num_beams)
+        output = self._generate(prompts, n_tokens, eos_token_id=self.end_tokens or None, num_beams=self.num_beams)
         n_given = 1 if self.task.has_encoder_decoder else max(map(len, prompts))
         return output.sequences[:, n_given:]
 
@@ -173,7 +173,7 @@ class _Decoder(NamedTuple):
 
 
 @contextmanager
-def _open_decoder(training: FineTuning) -> Iterator[_Decoder]:
+def _open_decoder(training: FineTuning, num_beams: int = 1) -> Iterator[_Decoder]:
     """Set the model's generation config aside, as it fills every option that a call leaves out. Its end tokens stay."""
     from transformers import GenerationConfig
 
@@ -190,7 +190,7 @@ def _open_decoder(training: FineTuning) -> Iterator[_Decoder]:
 
     try:
         with evaluating(model), parametrize.cached(), silence_libraries():
-            yield _Decoder(model, task, training.device, sorted(end_tokens))
+            yield _Decoder(model, task, training.device, sorted(end_tokens), num_beams)
     finally:
         for layer, config in configs.items():
             layer.generation_config = config
