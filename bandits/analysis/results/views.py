@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Self
 
 from ...errors import BadParameter, NotLogged
+from ...simulation.specs import Spec
 from ...text.labels import split_names
 from ..statistics.comparison import Comparison
 from .cells import CellInfo, expand_instances
@@ -18,13 +19,15 @@ from .pairs import MANY_PAIRS, comparisons
 from .records import Records
 from .references import select_contenders
 from .relabel import relabel_cells, round_cell_labels
-from .selection import Names, choose
+from .selection import choose
 
 
 class LogView(Records):
     """Records of agents or trials, from which paper tables and curves are made."""
 
-    def select(self, agents: Names | None = None, environments: Names | None = None) -> Self:
+    def select(
+        self, agents: Sequence[str | Spec] | None = None, environments: Sequence[str | Spec] | None = None
+    ) -> Self:
         """Return the part of the log for some agents or environments, given by label, name or `Spec`.
 
         Raises:

@@ -22,6 +22,7 @@ _ENTRY_POINTS = {"__init__", "act", "update", *_OPTIONAL, *_INTERNAL} - {"index"
 # The names of hooks in plain classes and in other libraries
 _CHOICE_NAMES = ("select_arm", "select_action", "choose_arm", "choose_action", "get_action", "select", "choose")
 _PLAIN_HOOKS = ("select_arm", "update")
+_HELPERS = {"standardise"}  # inherited methods that only the user calls
 _SYNONYMS = {
     "act": _CHOICE_NAMES,
     "select_arm": _CHOICE_NAMES,
@@ -41,7 +42,9 @@ def list_unused_hooks(cls: object) -> list[str]:
     owners = {name: base for base in reversed(cls.__mro__) for name in vars(base)}
     inherited = {name for base in filter(is_package_code, cls.__mro__) for name in vars(base)}
     methods = [name for name, base in owners.items() if name[0] != "_" and any(list_functions(vars(base)[name]))]
-    hooks = [name for name in methods if name in (inherited or _PLAIN_HOOKS) and callable(getattr(cls, name))]
+    hooks = [
+        name for name in methods if name in (inherited - _HELPERS or _PLAIN_HOOKS) and callable(getattr(cls, name))
+    ]
 
     lines = []
     for name in sorted({*methods} - inherited - _ENTRY_POINTS):

@@ -57,6 +57,18 @@ def test_state_bytes_count_four_bits_and_the_constants(declare):
     assert quantised["state_bytes"] == expected
 
 
+def test_own_quantisation_of_a_method_is_left_alone(declare):
+    @register_tuner
+    class Rounded(Tuner):
+        def adapt(self, model):
+            model.quant_state = {"bits": 8}
+            return model.requires_grad_()
+
+    own, full = (play(declare("text", method=name))[0] for name in ("rounded", "full"))
+
+    assert own["state_bytes"] == full["state_bytes"]
+
+
 def test_check_and_training_never_hold_the_base_in_full_precision(declare, monkeypatch):
     loaded = []
     load_model = Task.load_model

@@ -17,13 +17,9 @@ from bandits.neural.errors import UnsuitableMethod
 
 from ..tuners import Full, Peft, Tuner
 
-_REWRITING_INITIALISATIONS = (
-    "pissa",
-    "olora",
-    "corda",
-    "astra",
-    "loftq",
-)  # of LoRA, which subtract the adapter from the base
+# The initialisations of LoRA that subtract the adapter from the base
+_REWRITING_INITIALISATIONS = ("pissa", "olora", "corda", "astra", "loftq")
+_MARK = "quantised by the trial"  # a key of a layer that cannot be one of the user's attributes
 _REMEDY = "leave out quantisation, or use a method such as lora"
 
 
@@ -37,8 +33,8 @@ def make_loading_options(dtype: torch.dtype, device: torch.device) -> dict[str, 
 
 
 def list_quantised_layers(model: nn.Module) -> list[Any]:
-    """Return the layers whose matrices have four bits."""
-    return [layer for layer in model.modules() if "quant_state" in vars(layer)]
+    """Return the layers that `prepare_layers` has marked. Those that a user's method quantises are its own."""
+    return [layer for layer in model.modules() if _MARK in vars(layer)]
 
 
 def list_constants(model: nn.Module) -> list[Any]:
@@ -47,10 +43,14 @@ def list_constants(model: nn.Module) -> list[Any]:
     return [vars(level) for state in states for level in (state, state.state2) if level is not None]
 
 
-def keep_differentiable(model: nn.Module) -> None:
-    """Stop bitsandbytes from repacking matrices in an evaluation on CPUs with AVX-512: that form has no gradient."""
-    for layer in list_quantised_layers(model):
-        layer.support_avx512bf16_for_cpu = False
+def prepare_layers(model: nn.Module) -> None:
+    """Mark the layers of a base that was loaded in four bits, and keep them differentiable.
+
+    In an evaluation on CPUs with AVX-512, bitsandbytes would repack the matrices into a form without a gradient.
+    """
+    for layer in model.modules():
+        if "quant_state" in vars(layer):
+            vars(layer).update({_MARK: True, "support_avx512bf16_for_cpu": False})
 
 
 @contextmanager
