@@ -184,7 +184,7 @@ def python_list() -> str:
     for name, chosen in list(MODULES.items())[1:]:
         module = importlib.import_module(name)
         path = Path(module.__file__ or "").relative_to(REFERENCE.parent.parent)
-        summary = inline((module.__doc__ or "").strip().splitlines()[0].rstrip("."))
+        summary = inline((module.__doc__ or "").strip().splitlines()[0].partition(". ")[0].rstrip("."))
         line = f"- [`{name}`](../../{path}): {summary}."
         if module is interfaces:
             lines.append(line)
