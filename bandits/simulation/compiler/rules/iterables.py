@@ -73,7 +73,9 @@ def _zip(first: Term, *others: Term, strict: Term = ZERO) -> Term:
 
 @listed(reversed)
 def _reverse(items: Term, /) -> Term | None:
-    if items.family in ("range", "tuple", ROW):
+    if items.family == "range":  # a list, whose length `zip` can check
+        return apply(operator.getitem, collect_list(items), call(slice, None, None, -1))
+    if items.family in ("tuple", ROW):
         return iterate_backwards(collect_list(items))
     if items.family == "ndarray":
         return iterate(apply(operator.getitem, items, call(slice, None, None, -1)))

@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from ....numerics.kernels import kernel
 from ..cases import branch, by_cases
-from ..kinds import NONE, NUMBERS, ROW, TEXT, UNKNOWN, get_family, is_container, walk_kinds
+from ..kinds import NO_AXES, NONE, NUMBERS, ROW, TEXT, UNKNOWN, get_family, is_container, walk_kinds
 from ..subset import apply, listed, unwrap
 from ..terms import Term, as_term, call, in_order, make_intrinsic, require, split, stop
 
@@ -17,6 +17,7 @@ T = TypeVar("T")
 Operator = Callable[..., Any]
 
 _EQUALITIES = (operator.eq, operator.ne)
+_CALLED_BACK = (ROW, TEXT.family, "ndarray", NO_AXES)  # items of tuples that only Python compares
 _UNORDERED = "a comparison of tuples that reaches two NaN, or items that are no numbers"
 
 
@@ -59,7 +60,7 @@ def _compare_from(position: int, function: Operator, a: Term, b: Term) -> Term:
 def _compare_tuples(function: Operator, a: Term, b: Term) -> Term | None:
     families = {unwrap(x).family for x in (a, b)} - {"None", UNKNOWN.family}
     parts = walk_kinds(as_term((a, b)).kind)
-    needs_callback = any(is_container(part) or get_family(part) in (ROW, TEXT.family) for part in parts)
+    needs_callback = any(is_container(part) or get_family(part) in _CALLED_BACK for part in parts)
     return compare(function, a, b) if families == {"tuple"} and not needs_callback else None
 
 
