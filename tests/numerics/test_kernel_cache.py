@@ -12,9 +12,11 @@ import numpy as np
 import pytest
 
 from bandits import registry
+from bandits.numerics import kernel_cache
 from bandits.numerics.compiled import Compiled
 from bandits.numerics.kernel_cache import cache_folder, fingerprint
 from bandits.numerics.kernels import kernel
+from bandits.simulation.compiler.rules import tuples
 
 HELPERS = """
 from bandits.numerics.kernels import inline
@@ -141,7 +143,10 @@ def test_every_kernel_of_the_package_has_a_distinct_fingerprint():
         for value in vars(module).values()
         if isinstance(value, Compiled)
     }
+    with_rules = {tuples.find_tuple, tuples.find_best_tuple, tuples.sort_tuples}  # no fingerprint covers a rule
+    kernels -= with_rules
 
+    assert not any(map(kernel_cache.fingerprint_or_none, with_rules))
     assert len(kernels) > 100
     assert len({fingerprint(value) for value in kernels}) == len(kernels)
 

@@ -17,7 +17,7 @@ Misread = set[tuple[str, str]]  # the name of a parameter, and its text
 def find_misread_values(record: RunRecord) -> Misread:
     """Return the texts that a run of such a release was given. Defaults do not count."""
     misread: Misread = set()
-    for spec in (*record.environments, *record.agents, *record.declaration.get("trials", ())):
+    for spec in (*record.environments, *record.agents, *record.trials):
         release = spec.get("release")
         if release in (None, record.pin):  # else `merge` has noted the release of a part
             release = record.first_release
