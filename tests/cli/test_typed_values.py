@@ -325,7 +325,7 @@ def test_stored_integer_stays_an_integer():
 def test_unknown_annotation_of_a_trial_does_not_switch_off_the_others():
     @register_trial("typed")
     class Typed(Fit):
-        def __init__(self, *, start: float = 0.5, dtype: torch.dtype = None):  # noqa: F821 - on purpose
+        def __init__(self, *, start: float = 0.5, dtype: torch.dtype = None):  # noqa: F821 - it cannot be evaluated
             self.start = start
 
     assert repr(trial("typed", start=1).build().start) == "1.0"

@@ -32,7 +32,7 @@ class GaLoreAdamW(torch.optim.Optimizer):
         super().__init__(groups, {"lr": lr, "weight_decay": 0.0})
 
     @torch.no_grad()
-    def step(self) -> None:  # type: ignore[override]
+    def step(self) -> None:  # type: ignore[override]  # torch's step also takes a closure
         """Move each weight that has a gradient."""
         for group in self.param_groups:
             for weight in group["params"]:
