@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Any
 
 from ..applications.tuning.command import Command
@@ -43,20 +44,28 @@ def list_arguments(function: Callable[..., Any], name: str) -> list[Receiver]:
     return [Receiver(name, str)] if isinstance(function, Command) else find_receivers(function, name)
 
 
-def check_former_tries(out: str, space: Mapping[str, Any], original_texts: Mapping[str, list[str]]) -> None:
-    """Refuse the folder of a search whose function has got texts for the values that are typed now.
+def restore_former_texts(out: str, space: dict[str, Any], original_texts: Mapping[str, list[str]]) -> dict[str, Any]:
+    """Return the space with which a function's search goes on. Releases up to 0.18.0 read ``.5`` as a text.
 
-    Releases up to 0.18.0 read only JSON, and their folders do not show whether ``False`` was a value or a text.
+    Their folders do not show whether ``False`` was a value or a text.
+
+    Raises:
+        RunFolderError: The function has got a text for ``True``, ``False`` or ``None``.
     """
     if read_behaviour(SearchFolder(out, [], {}).begun_with).typed_values_are_literals:
-        return
+        return space
 
     origin = f"an earlier release began the search in {out}"
-    for name, texts in original_texts.items():
-        for text, value in zip(texts, space[name], strict=True):
-            if not isinstance(value, str) and isinstance(read_value(text, [Receiver(name, str)]), str):
-                raise RunFolderError(f"{origin}, and read {name}={text} as a text: choose a new folder")
-            if value is False or value is None:
-                warn_at_caller(
-                    f"{origin}. If {name} was then typed as {value}, its tries got a text: choose a new folder"
-                )
+
+    def restore(name: str, text: str, value: Any) -> Any:
+        was_text = not isinstance(value, str) and isinstance(read_value(text, [Receiver(name, str)]), str)
+        if was_text and text in ("True", "False", "None"):
+            raise RunFolderError(f"{origin}, and read {name}={text} as a text: choose a new folder")
+        if was_text:
+            warn_at_caller(f"{origin}, so the function still gets {name}={text} as a text")
+        elif value is False or value is None:
+            warn_at_caller(f"{origin}. If {name} was then typed as {value}, its tries got a text: choose a new folder")
+        return text if was_text else value
+
+    lists = original_texts.items()
+    return space | {name: list(map(partial(restore, name), texts, space[name])) for name, texts in lists}

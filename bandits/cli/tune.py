@@ -187,7 +187,7 @@ def _run_search(
     from ..applications.tuning.result import Evaluation
     from ..applications.tuning.search import infer_goal, search
     from ..scheduler.signals import terminate_as_interrupt
-    from .search_space import check_former_tries, list_arguments, parse_search_space
+    from .search_space import list_arguments, parse_search_space, restore_former_texts
 
     settings = execution.settings()
     pareto_metrics = metrics if len(metrics) > 1 else []
@@ -220,7 +220,7 @@ def _run_search(
             if reformatted:
                 remark(f"warning: version 0.2.0 began this search, so the command still gets {reformatted[0]}")
     elif out is not None:
-        check_former_tries(out, space, original_texts)
+        space = restore_former_texts(out, space, original_texts)
 
     goal: Any  # one direction, or one for each metric; this determines the result's type
     if pareto_metrics:

@@ -396,3 +396,16 @@ def test_search_reuses_no_tries_that_had_texts(bandits, plugin):
 
     assert "read flag=True as a text" in bandits(*words, "--sweep", "flag=[True,False]", "--out", "old").err
     assert "If flag was then typed as False" in bandits(*words, "--sweep", "flag=[true,false]", "--out", "old").err
+
+
+@pytest.mark.filterwarnings("default::UserWarning")
+def test_search_of_an_earlier_release_goes_on_with_the_texts_of_numbers(bandits, plugin):
+    file = plugin("def loss(rate):\n    return float(rate) + 10 * (not isinstance(rate, str))\n")
+    words = ["tune", f"{file}:loss", "--goal", "min", "--by", "random_search", "--quiet", "--json", "--out", "old"]
+    bandits(*words, "--sweep", 'rate=[".1",".5",0.7]', "--budget", 2)
+    backdate("old")
+
+    answer = bandits(*words, "--sweep", "rate=[.1,.5,0.7]", "--budget", 12)
+
+    assert answer.json["best"]["value"] == 0.1
+    assert "still gets rate=.1 as a text" in answer.err
