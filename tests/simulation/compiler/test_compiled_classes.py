@@ -524,3 +524,15 @@ def test_sum_of_floats_plays_in_python_where_python_compensates_its_rounding():
     notes = compare_with_python(lambda register: (COINS, register(SumOfFloats)))
 
     assert ["use np.sum" in note for note in notes] == [True] * (sys.version_info >= (3, 12))
+
+
+class OwnSort(Rotation):
+    def sort(self, key):
+        self.arm = key % self.n_arms
+
+    def update(self, t, arm, reward):
+        self.sort(key=t)
+
+
+def test_own_method_that_is_named_sort_stays_compiled():
+    assert compare_with_python(lambda register: (COINS, register(OwnSort))) == []
