@@ -211,7 +211,8 @@ def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading)
     table = replace_frame(table, frame)
 
     ids = [name for name in labels if name != columns.get("variant")]
-    warnings = [warning for name in ids if (warning := describe_merged_ids(table, name))]
+    units = {columns[role] for role in ("user", "unit") if role in columns} or ids
+    warnings = list(filter(None, (describe_merged_ids(table, name, needs_proof=name not in units) for name in ids)))
     for warning in warnings:
         warn_at_caller(warning)
     return Rows(table, columns, reading=reading, warnings=warnings)

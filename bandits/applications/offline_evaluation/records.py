@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import accumulate
 from typing import Any
 
-from ...io.tables.files import may_have_empty_records, read_nested_columns
+from ...io.tables.files import content_of, may_have_empty_records, read_nested_columns
+from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.nested import list_fields, remove_fields
 from ...io.tables.table import Table
 
@@ -21,6 +22,10 @@ class Records:
     decimal: str | None
     table: Table
     roles: tuple[str, ...]
+
+    def take_snapshot(self) -> Records:
+        """Return records that can be read, also after the user has changed the frame or removed the file."""
+        return replace(self, data=convert_to_pandas(self.data) if is_frame(self.data) else content_of(self.data))
 
     def may_have(self, name: Any) -> bool:
         """Return whether a name may be that of a record or of a field, without reading the records."""

@@ -122,6 +122,13 @@ class _Columns:
     records: Records | None
     lost_records: set[str]
 
+    @cached_property
+    def without_records(self) -> _Columns:
+        return replace(self, records=None)
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> _Columns:
+        return self  # no row changes the columns
+
 
 class _Row(dict[str, Any]):
     """A row for a user's rule. Missing sparse columns are 0. Nested records can be looked up, but are no keys."""
@@ -138,7 +145,7 @@ class _Row(dict[str, Any]):
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle or copy the row with its own records, and without the log."""
-        return {"_columns": replace(self._columns, records=None), "_records": self._records}
+        return {"_columns": self._columns.without_records, "_records": self._records}
 
     def __contains__(self, name: Any) -> bool:
         if super().__contains__(name):
@@ -164,7 +171,8 @@ def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
     dense = set(log.raw.columns)
     is_cached = log.numbered and log.table is not None and not Path(log.table.name).expanduser().exists()
-    columns = _Columns(dense, sparse, log.records, list_paths(dense) - dense if is_cached else set())
+    records = log.records.take_snapshot() if log.records else None  # a rule may keep its rows
+    columns = _Columns(dense, sparse, records, list_paths(dense) - dense if is_cached else set())
 
     rows = [_Row(cells, columns, i) for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows))]
     for name, column in sparse.items():

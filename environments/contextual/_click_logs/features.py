@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, Literal, cast
@@ -31,7 +30,6 @@ YEAR = 360  # days
 MAX_FEATURES = 10  # limit on default features: linear agents take time quadratic in the number of features
 _MOST_NAMED = 20  # columns in a note or warning
 _OUTCOME_RECORDS = OUTCOME | {"outcome", "outcomes", "result", "results", "response", "feedback", "rewards"}
-_PAST = {"previous", "prev", "last", "past", "history", "prior", "recent"}
 
 FeatureNames = Sequence[str] | Literal["all"] | None
 
@@ -78,10 +76,10 @@ def select_features(
     return columns, left_out
 
 
-def _is_outcome_record(path: str) -> bool:
-    """Return whether a record is named like an outcome, and not like a past one, such as ``previous.outcome``."""
-    words = set(re.split("[._]", to_snake_case(path)))
-    return not _OUTCOME_RECORDS.isdisjoint(to_snake_case(path).split(".")) and words.isdisjoint(_PAST)
+def _is_outcome_record(path: str, reward_record: str) -> bool:
+    """Return whether a record is named like an outcome, and lies beside the reward, unlike ``previous.outcome``."""
+    outer, _, name = path.rpartition(".")
+    return to_snake_case(name) in _OUTCOME_RECORDS and (not outer or f"{reward_record}.".startswith(f"{outer}."))
 
 
 def warn_of_outcomes(log: Table, used: Iterable[str], reward: str, requested: Iterable[str] | None) -> None:
@@ -94,7 +92,7 @@ def warn_of_outcomes(log: Table, used: Iterable[str], reward: str, requested: It
     listed.discard(match_key(record))
     for name in used:
         parent, _, field = name.rpartition(".")
-        is_later = name.startswith(f"{record}.") or _is_outcome_record(parent)
+        is_later = name.startswith(f"{record}.") or _is_outcome_record(parent, record)
         is_outcome = is_later and to_snake_case(field) in OUTCOME | PROPENSITY
         if is_outcome and listed.isdisjoint([match_key(name), match_key(parent)]):
             warn_at_caller(

@@ -93,3 +93,9 @@ def test_wide_ids_do_not_overflow(low):
     test = pd.DataFrame({"user_id": ids, "variant": ["A", "B"] * 300, "converted": [0, 0, 1] * 200})
 
     assert count_visitors(test) == [300, 300]
+
+
+def test_rounded_ids_of_an_unused_column_give_no_warning():
+    test = pd.DataFrame({"user_id": range(600), "variant": ["A", "B"] * 300, "converted": [0, 0, 1] * 200})
+
+    assert abtest(test.assign(campaign_id=[2e16, 2e16, 3e16, 3e16, np.nan] * 120)).warnings == abtest(test).warnings

@@ -229,3 +229,17 @@ def test_pickled_row_keeps_its_records(log):
     row = collect_rows(log)[0]
 
     assert pickle.loads(pickle.dumps(row)).get("context") == row["context"]
+
+
+@pytest.mark.parametrize("is_file", [False, True])
+def test_kept_rows_have_their_records_after_a_change_of_the_log(is_file, tmp_path):
+    frame = pd.DataFrame([{"context": {"age": i}, "action": "AB"[i % 2], "reward": i % 3 // 2} for i in range(N)])
+    frame["propensity"] = 0.5
+    frame.to_json(file := tmp_path / "log.jsonl", orient="records", lines=True)
+    rows = []
+    evaluate_policy(lambda row: rows.append(row) or "A", file if is_file else frame)
+
+    frame["context"] = frame["context"].to_numpy()[::-1]
+    file.unlink()
+
+    assert [row["context"]["age"] for row in rows] == list(range(N))

@@ -63,7 +63,6 @@ def list_sources(spec):
 MISREAD = {
     "'outcome.clicked' is a feature": declare_outcomes,
     "'Result.clicked' is a feature": lambda: declare_log(["Result"], Result=OUTCOMES),
-    "'event.outcome.clicked' is a feature": lambda: declare_log(event=[{"outcome": x} for x in OUTCOMES[::-1]]),
     "'context' holds JSON objects": lambda: declare_table(context=OBJECTS),
     "'payload' holds JSON objects": lambda: declare_log(payload=OBJECTS),
     "'tenure' has empty cells": lambda: declare_table(tenure=SPANS),
@@ -84,7 +83,7 @@ READ_RIGHTLY = {
     "outcome beside a flat reward, left out": lambda: declare_log(["age"], outcome=OUTCOMES),
     "outcome beside a flat reward, listed": lambda: declare_log(["outcome.clicked"], outcome=OUTCOMES),
     "clicks of a history beside a flat reward": lambda: declare_log(history=OUTCOMES[::-1]),
-    "outcome of a previous visit": lambda: declare_log(previous=[{"outcome": x} for x in OUTCOMES[::-1]]),
+    "outcome of a previous visit": lambda: declare_log(lastVisit=[{"outcome": x} for x in OUTCOMES[::-1]]),
     "constant JSON": lambda: declare_table(sdk=OBJECTS[0]),
     "JSON as categories": lambda: declare_table(["context"], context=OBJECTS),
     "unused JSON": lambda: declare_log(["age"], context=OBJECTS),

@@ -289,7 +289,7 @@ def test_file_may_join_a_named_hub_and_numbers():
 
 
 def test_labels_of_rows_and_missing_cells_are_no_nodes():
-    for rows in ([["a", 0, 1], ["b", 1, 0]], [[0, 1], [1, "NA"], [2, "NA"]]):
+    for rows in ([["a", 0, 1], ["b", 1, 0]], [["e", 0, 1], ["e", 1, 2]], [[0, 1], [1, "NA"], [2, "NA"]]):
         with pytest.raises(ValueError, match="is not a number"):
             read_graph(rows, ARMS)
 
