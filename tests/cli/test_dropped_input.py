@@ -11,6 +11,7 @@ from bandits.cli.agent_names import choose_agents
 from bandits.cli.experiments import apply_changes, declare_from_options
 from bandits.cli.options import Changes
 from bandits.errors import BadParameter
+from bandits.registry import lookup
 from bandits.runs.held_out import Tuning
 from bandits.scheduler.settings import Settings
 
@@ -45,6 +46,11 @@ def test_dict_of_agents_is_refused_but_other_dicts_play_their_keys(value):
     assert STUDY.replace(agents={"ucb1": "tab:red"}).agents == (agent("ucb1"),)
 
 
+@pytest.mark.parametrize("value", [agent("ucb1"), {}, {"color": "red"}, lookup("agent", "ucb1").user_class])
+def test_dict_plays_if_its_values_add_nothing_to_its_keys(value):
+    assert STUDY.replace(agents={"ucb1": value}).agents == (agent("ucb1"),)
+
+
 def test_merging_names_the_lost_title():
     titled = STUDY.replace(agents=[agent("ucb1", c=4).named("Bold"), agent("ucb1", c=0.5).named("Careful")])
 
@@ -74,12 +80,19 @@ def test_agent_in_no_row_of_a_joint_sweep_gets_a_warning():
         choose_agents(joint, ["+ucb1(c=0.1)"]).cells()
 
 
-def test_every_beside_checkpoints_gets_a_warning_unless_an_option_replaces_them():
+def test_every_beside_checkpoints_gets_a_warning_unless_it_is_given_later():
     listed = STUDY.replace(checkpoints=[7, 13])
 
     assert change(listed, every=20).cells()[0].checkpoints == (20, 40)
+    assert listed.replace(every=20).cells()[0].checkpoints == (20, 40)
     with pytest.warns(UserWarning, match="every=20 replaces the checkpoints"):
-        listed.replace(every=20).cells()
+        STUDY.replace(checkpoints=[7, 13], every=20).cells()
+
+
+def test_trace_of_fewer_rounds_gets_a_warning_only_if_the_study_has_the_checkpoints():
+    assert len(change(trace=True, checkpoints=5).recorded_rounds) == 5
+    with pytest.warns(UserWarning, match="--trace records only the 3 checkpoints"):
+        change(STUDY.replace(checkpoints=[7, 13]), trace=True)
 
 
 @pytest.mark.parametrize(
@@ -87,7 +100,6 @@ def test_every_beside_checkpoints_gets_a_warning_unless_an_option_replaces_them(
     [
         ({"delay": "2", "set_": ["bernoulli.delay=20"]}, "--delay replaces the delay of .*delay=20"),
         ({"missing": 0.1, "environment": ["gaussian(means=[0,1],missing=0.5)"]}, "--missing replaces"),
-        ({"trace": True, "checkpoints": 5}, "--trace records only the 5 checkpoints"),
         ({"trace": True, "checkpoints": 200, "horizon": 300}, "the trace has every round"),
         ({"agents": ["moss,ucb1(c=1,c=2)"]}, "ucb1 is given c twice"),
     ],
@@ -137,19 +149,23 @@ def test_parameter_goes_to_the_namesake_that_has_it():
         study.override("paper.sigma", 2)
 
 
-def test_small_version_keeps_sweeps_and_overrides_but_also_its_own_values():
-    study = STUDY.replace(smoke={"agents": ["ucb1"], "environments": [COINS.with_parameters(means=[0, 1])]})
+def test_agents_of_the_small_version_keep_sweeps_but_also_their_own_values():
+    study = STUDY.replace(smoke={"agents": ["ucb1", "ucb1(c=9)"]})
 
-    small = study.sweep("ucb1.c", [0.5, 1]).override("bernoulli.means", [0.1, 0.2, 0.3]).override("bernoulli.delay", 2)
-
-    assert list_labels(small.smoked().agents) == ["ucb1(c=0.5)", "ucb1(c=1)"]
-    assert list_labels(small.smoked().environments) == ["bernoulli(means=[0, 1], delay=2)"]
+    assert list_labels(study.sweep("ucb1.c", [0.5, 1]).smoked().agents) == ["ucb1(c=0.5)", "ucb1(c=1)", "ucb1(c=9)"]
 
 
-def test_small_version_ignores_a_value_that_does_not_suit_it():
-    study = STUDY.replace(environments=["bernoulli(n_arms=50, gap=0.1, best=0.6)"], smoke={"environments": [COINS]})
+def test_small_version_ignores_a_value_that_does_not_suit_its_agent():
+    study = STUDY.replace(agents=["gossip(learner=ucb1)"], smoke={"agents": ["gossip(learner=uniform)"]})
 
-    assert study.sweep("bernoulli.gap", [0.1, 0.2]).smoked().environments == (COINS,)
+    assert list_labels(study.sweep("gossip.learner.c", [1, 2]).smoked().agents) == ["gossip(learner=uniform)"]
+
+
+def test_small_version_keeps_its_environments():
+    full, small = (environment("collaborative", n_learners=n, n_bandits=2, n_arms=n + 2) for n in (16, 4))
+    study = STUDY.replace(environments=[full], smoke={"environments": [small]})
+
+    assert study.sweep("collaborative.n_bandits", [2, 8]).smoked().environments == (small,)
 
 
 def test_tuning_on_other_instances_loses_no_title():
@@ -189,3 +205,14 @@ def test_analysis_names_a_lost_value_and_draws_each_kind(bandits):
     assert "--at takes one value, got 5 and 10" in bandits("show", "run", "--at", 5, "--at", 10).err
     assert bandits("plot", "run", "--kind", "all", "--kind", "graph", "--at", 10, "--out", "all").code == 0
     assert {"regret.png", "distribution.png", "graph.png"} <= {file.name for file in Path("all").iterdir()}
+
+
+def test_kind_that_cannot_be_drawn_beside_all_is_named(bandits):
+    bandits(
+        "run", "--environment", COINS.label, "--agents", "ucb1", "--horizon", 9, "--backend", "serial", "--out", "run"
+    )
+
+    answer = bandits("plot", "run", "--kind", "all", "--kind", "graph")
+
+    assert answer.code == 0
+    assert "graph: " in answer.out + answer.err

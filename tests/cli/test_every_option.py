@@ -65,7 +65,7 @@ RUN = {
     "--tune": ("2 | --sweep ucb1.c=[1,2]", None),
     "--plugin": ("mine.py", None),
     "--out": ("elsewhere", None),
-    "--report": ("| --dry-run", None),
+    "--report": ("", None),
     "--json": ("", None),
     "--quiet": ("", None),
     "--verbose": ("", None),

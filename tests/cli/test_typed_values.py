@@ -409,3 +409,22 @@ def test_search_of_an_earlier_release_goes_on_with_the_texts_of_numbers(bandits,
 
     assert answer.json["best"]["value"] == 0.1
     assert "still gets rate=.1 as a text" in answer.err
+
+
+def test_integer_plays_beside_an_equal_default_of_type_float():
+    @register_agent("optimist")
+    class Optimist:
+        def __init__(self, n_arms, *, start: float = 1.0):
+            self.arm = int(type(start) is float)
+
+        def select_arm(self):
+            return self.arm
+
+        def update(self, arm, reward):
+            pass
+
+    agents = [agent("optimist"), agent("optimist", start=1), agent("optimist", start=2)]
+    table = simulate("bernoulli(means=[0,1])", agents, horizon=10, replications=2).summary()
+
+    assert table["agent"].tolist() == ["optimist", "optimist(start=1)", "optimist(start=2)"]
+    assert table["regret"].tolist() == [0, 0, 0]

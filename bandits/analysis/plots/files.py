@@ -95,11 +95,11 @@ def save_kinds(
     ``place`` is the path of the run. See `save` for the other arguments. ``opened`` is the log of the run.
 
     Returns:
-        The saved figures, and the reason for each kind that "all" included but that could not be drawn.
+        The saved figures, and the reason for each kind that could not be drawn beside "all".
 
     Raises:
         BadParameter: An option applies to none of the requested kinds, or several figures would go into one file.
-        NotLogged: The run does not hold a kind that was asked for by name, or none at all.
+        NotLogged: The run does not hold a kind that was asked for without "all", or none at all.
     """
     requested_kinds = kinds
     if "all" in kinds and isinstance(opened, Log):
@@ -123,7 +123,7 @@ def save_kinds(
         try:
             saved.append(_draw_and_save(opened, place, name, out, style, width, kind_options))
         except NotLogged as error:
-            if name in kinds:
+            if name in kinds and requested_kinds is kinds:
                 raise
             omissions.append(f"{name}: {error}")
     return saved, omissions

@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter, warn_at_caller
+from ...registry import find
 from .conversion import as_spec
 from .spec.fields import SpecKind
 from .specification import Spec
@@ -41,9 +42,21 @@ def make_log_spaced_rounds(horizon: int, count: int) -> tuple[int, ...]:
     return (*rounds[:-1], horizon)
 
 
+def _loses_value(kind: SpecKind, key: object, value: object) -> bool:
+    """Return whether a dict's value declares something that its key does not, unlike a style for plots."""
+    if not isinstance(value, Spec | type | Mapping):
+        return False
+    spec = as_spec(kind, key)
+    if (entry := find(kind, spec.name)) is None:
+        return True
+    if isinstance(value, Mapping):
+        return any(spec.takes(name) and name not in spec.given for name in value)
+    return value is not entry.user_class if isinstance(value, type) else value != spec
+
+
 def check_specs(kind: SpecKind, specs: Any, experiment: str) -> tuple[Spec, ...]:
     """Return the agents, environments or trials of an experiment as a tuple; a single one needs no list."""
-    if isinstance(specs, Mapping) and any(isinstance(value, Spec | type | Mapping) for value in specs.values()):
+    if isinstance(specs, Mapping) and any(_loses_value(kind, *item) for item in specs.items()):
         raise BadParameter(
             f"{kind}s must be a list, got a dict, of which only the keys would play: write "
             f"[{kind}(name, **parameters).named(title), ...]"

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from ...errors import UsageError, warn_at_caller
-from ...numerics.streams import Streams
 from .parameters import DELAY_DEFAULTS
 from .spec.changes import get_typed_title
 from .specification import Spec
@@ -46,7 +44,7 @@ def apply_rows(specs: Sequence[Spec], rows: Rows, targets: Sequence[str]) -> lis
 
 
 def apply_rows_to_smoke(smoke: Iterable[Spec], specs: Sequence[Spec], rows: Rows, targets: Sequence[str]) -> list[Spec]:
-    """Like `apply_rows`, for the small version of ``specs``. A value that only the small version has stays."""
+    """Like `apply_rows`, for the small version of some agents. A value that only the small version has stays."""
 
     def list_values(spec: Spec, target: str) -> list[object]:
         owners = [find_owner(spec, path) for path in find_paths(spec, [target]).values()]
@@ -62,12 +60,9 @@ def apply_rows_to_smoke(smoke: Iterable[Spec], specs: Sequence[Spec], rows: Rows
 
 
 def _can_take(spec: Spec, rows: Rows, targets: Sequence[str]) -> bool:
-    """Return whether a specification is valid with these targets of the first row, unlike a gap beside listed means."""
-    with warnings.catch_warnings(action="ignore"), suppress(UsageError):
-        (copy,) = apply_rows([spec], rows[:1], targets)
-        if copy.built_in and copy.kind == "environment":
-            copy.build(Streams())
-        return True
+    """Return whether an agent is valid with these targets of the first row. Another inner agent may lack a target."""
+    with suppress(UsageError):
+        return bool(apply_rows([spec], rows[:1], targets)[0].identity)
     return False
 
 
