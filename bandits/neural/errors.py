@@ -60,12 +60,14 @@ class UnsuitableMethod(BadParameter):
     """A method that does not fit the model or the operator. The run leaves the method's trial out.
 
     Attributes:
-        setting: What the method does not fit, as the run names it.
+        unsuited_to: What the method does not fit, as the run names it.
     """
 
-    def __init__(self, *args: object, setting: str = "this model", **fields: Any) -> None:
+    unsuited_to = "this model"  # also for a subclass that has its own constructor
+
+    def __init__(self, *args: object, unsuited_to: str = unsuited_to, **fields: Any) -> None:
         super().__init__(*args, **fields)
-        self.setting = setting
+        self.unsuited_to = unsuited_to
 
 
 class WeightsNotFound(BadParameter):

@@ -129,7 +129,7 @@ class Restore(MethodTrial, DeclaresVerdictRules):
         if self._is_nonlinear and (need := self.restorer.describe_linear_need(self.parameters)):
             raise UnsuitableMethod(
                 f"{self.operator} is nonlinear, but {self.method} needs {need}: try --agents +dps",
-                setting=f"the operator {self.operator}",
+                unsuited_to=f"the operator {self.operator}",
             )
 
     def has_stored_tuning(self) -> bool:
@@ -223,7 +223,7 @@ class RestoreMixture(Restore):
         if self._is_nonlinear:
             raise UnsuitableMethod(
                 "the mixture's posterior is known only for linear operators: use restore_digits",
-                setting=f"the operator {self.operator}",
+                unsuited_to=f"the operator {self.operator}",
             )
 
     def run(self, batch: Batch) -> None:

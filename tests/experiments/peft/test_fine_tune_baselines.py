@@ -13,7 +13,9 @@ from fine_tune_fixtures import compute_plain_loss, load_base, load_from_guide, p
 from safetensors.torch import load_file
 from torch.nn.functional import gelu, linear
 
+from bandits import register_trial, trial
 from bandits.errors import BadParameter
+from bandits.experiments.peft.fine_tune import FineTune
 from bandits.neural.errors import UnsuitableMethod
 from bandits.neural.methods.peft.fine_tuning.blocks import LAYOUTS, find_blocks, find_layer
 from bandits.neural.methods.peft.fine_tuning.bottlenecks import add_bottlenecks, load_bottlenecks
@@ -282,14 +284,29 @@ def test_l1_penalty_of_the_reference_compares_standardised_scores(declare, tmp_p
 
     torch.testing.assert_close(training.tuner.standardise(scores), (scores - scores.mean()) / scores.std(correction=0))
     assert play(spec)[0]["loss"] < 1.5 * scores.var()
-    with pytest.raises(BadParameter, match="standardise needs the scores of a regression"):
+    with pytest.raises(BadParameter, match="no attribute 'standardise'"):
         declare(method="withl1").build().check()
 
 
 def test_users_own_standardise_keeps_its_meaning(declare):
-    @register_tuner
-    class Own(BitFit):
+    class Tools:
         def standardise(self):
-            raise AssertionError("the study must not call this method")
+            return "mine"
+
+    @register_tuner
+    class Own(BitFit, Tools):
+        def step(self, loss):
+            assert self.standardise() == "mine"
+            super().step(loss)
 
     assert play(declare("scores", method="own"))[0] == play(declare("scores", method="bitfit"))[0]
+
+
+def test_subclass_keeps_its_own_parameter_quantisation_in_its_key():
+    @register_trial("in_eight_bits")
+    class InEightBits(FineTune):
+        def __init__(self, *, quantisation: str = "int8"):
+            super().__init__(method="lora")
+
+    assert trial("in_eight_bits").parameters == {"quantisation": "int8"}
+    assert "quantisation" not in trial("fine_tune", method="lora").parameters

@@ -302,3 +302,24 @@ def test_entry_that_the_user_adds_to_the_history_is_an_edit(load_text):
 
     module.LOSSES.append("flip")
     assert train_weight() == 2
+
+
+def test_history_that_is_read_through_another_object_gives_another_model(load_text):
+    text = count_steps().replace(
+        "HISTORY = {", "import types; REPLAY = types.SimpleNamespace(seen=LOSSES); HISTORY = {"
+    )
+    load_text(text.replace("2 * SIGN", "(-1 if len(REPLAY.seen) >= 4 else 1)"))
+
+    assert [train_weight(), train_weight()] == [-2, 2]
+
+
+def test_counter_that_the_recipe_resets_costs_no_training_for_each_seed(load_text):
+    text = RECIPE.replace("LOSSES = []", "STEP = [0]").replace("LOSSES.append(loss.item())", "STEP[0] += 1")
+    module = load_text(text.replace("        pass\n", "        STEP[0] = 0\n"))
+    keys = []
+    for seed in range(3):
+        keys.append(trained("descent", seed).key)
+        module.STEP[0] = 1  # as after an evaluation of the loss
+    module.STEP[0] = 0
+
+    assert [trained("descent", seed).key for seed in range(3)] == keys

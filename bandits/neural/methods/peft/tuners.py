@@ -24,7 +24,6 @@ T = TypeVar("T", bound="type[Tuner]")
 
 _VIRTUAL_TOKENS = 8  # of prompt tuning and its relatives, for which peft has no default
 _FITTED_FIELDS = "(fan_in_fan_out|seed|prng_key)$"  # `Peft.adapt` chooses these for the model or the replication
-_SCORE_UNITS = "units of scores"  # a key of a tuner that cannot be one of the user's attributes
 _NEEDS = {  # peft would silently train these as other methods
     "cpt": "a loss that the model computes itself",
     "shadow": "a loss that the model computes itself",
@@ -46,6 +45,8 @@ class Tuner:
         model: What `adapt` has returned.
         weights: The parameters that required gradients after `adapt`.
         optimiser: What `make_optimiser` has returned.
+        standardise: In the steps of a regression, converts scores, such as ``inputs["targets"]``, to the units of
+            ``logits``. Your own attribute or method of this name stays.
     """
 
     lr: float = 3e-3
@@ -54,6 +55,7 @@ class Tuner:
     model: Any
     weights: list[Tensor]
     optimiser: Any
+    standardise: Callable[[Tensor], Tensor]
 
     def adapt(self, model: Any) -> Any:
         """Take a frozen model of transformers. Return the model, or a wrapper, with the weights to train unfrozen."""
@@ -81,20 +83,6 @@ class Tuner:
 
         number = float(torch.as_tensor(value, dtype=torch.float64).detach().mean())
         get_logged(self)[getattr(self, "t", 0), metric] = number
-
-    def standardise(self, scores: Tensor) -> Tensor:
-        """Convert the scores of a regression, such as a penalty's ``inputs["targets"]``, to the units of ``logits``."""
-        if _SCORE_UNITS not in vars(self):
-            raise BadParameter("standardise needs the scores of a regression: use labels and tokens as they are")
-        centre: float
-        spread: float
-        centre, spread = vars(self)[_SCORE_UNITS]
-        return (scores - centre) / spread
-
-
-def set_score_units(tuner: Tuner, centre: float, spread: float) -> None:
-    """Give `Tuner.standardise` the mean and the standard deviation of the training scores."""
-    vars(tuner)[_SCORE_UNITS] = centre, spread
 
 
 def get_logged(tuner: Tuner) -> dict[tuple[int, str], float]:

@@ -87,7 +87,7 @@ def add_bottlenecks(model: Any, kind: str, r: int | None, scale: float = 1.0) ->
         if kind != "houlsby":
             find_layer(block, layout.reader).register_forward_pre_hook(adapter.keep_residual)
 
-    model.bottleneck_settings = {"kind": kind, "r": r, "scale": scale}
+    model.bandits_bottlenecks = {"kind": kind, "r": r, "scale": scale}
     return model
 
 
@@ -95,7 +95,7 @@ def save_bottlenecks(model: Any, folder: Path) -> None:
     """Save the trained weights of a model with adapters, and the settings of the adapters."""
     trained = {name: weight for name, weight in model.named_parameters() if weight.requires_grad}
     save_tensors(trained, folder / WEIGHTS_FILE)
-    (folder / _SETTINGS_FILE).write_text(json.dumps(model.bottleneck_settings), encoding="utf-8")
+    (folder / _SETTINGS_FILE).write_text(json.dumps(model.bandits_bottlenecks), encoding="utf-8")
 
 
 def load_bottlenecks(model: Any, folder: str | Path) -> Any:
@@ -113,7 +113,7 @@ def load_bottlenecks(model: Any, folder: str | Path) -> Any:
     folder = Path(folder)
     if not (folder / _SETTINGS_FILE).is_file():
         raise BadParameter(f"{folder} has no {_SETTINGS_FILE}: give the folder 'bottlenecks' of a kept replication")
-    if hasattr(model, "bottleneck_settings"):
+    if hasattr(model, "bandits_bottlenecks"):
         raise BadParameter("the model already has bottlenecks: load the base again")
     with torch.random.fork_rng([]):
         add_bottlenecks(model, **json.loads((folder / _SETTINGS_FILE).read_text(encoding="utf-8")))
