@@ -193,7 +193,9 @@ def _parse_call(text: str, option: str) -> tuple[str, dict[str, Any]]:
 
 def _find_receivers(name: str, parameter: str) -> list[Receiver]:
     """Return the parameter of the agent, the trial or the user's method that a call names."""
-    receivers = [receiver for kind in ("agent", "trial") for receiver in find_receivers(find(kind, name), parameter)]
+    if receivers := find_receivers(find("agent", name), parameter):
+        return receivers  # a search among the trials would import all studies
+    receivers = find_receivers(find("trial", name), parameter)
     for kind in get_args(MethodKind):
         if (entry := find(kind, name)) and isinstance(entry.target, RegisteredMethod) and not entry.built_in:
             receivers += entry.target.find_receivers(parameter)

@@ -186,6 +186,7 @@ def test_option_of_run_takes_effect_or_gets_a_message(flag, bandits, plugin, mon
     def observe(*words):
         requests.clear()
         answer = bandits("run", "study.toml", "--out", "run", *words)
+        requests.append(any(Path("run").rglob("*.html")))
         shutil.rmtree("run", ignore_errors=True)
         return answer, [*requests, answer.out[:1], bool(answer.err), "bandits." in answer.err, "loaded" in answer.err]
 

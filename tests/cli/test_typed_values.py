@@ -34,7 +34,7 @@ from bandits.neural.methods.peft.tuners import Tuner, register_tuner
 from bandits.registry import lookup
 from bandits.simulation.declaring.literals import read_value
 from bandits.simulation.declaring.parameters import make_arguments
-from bandits.simulation.declaring.receivers import find_receivers
+from bandits.simulation.declaring.receivers import Receiver, find_receivers
 from bandits.simulation.declaring.spec.resolution import resolve_parameters
 from bandits.simulation.study_file import read_spec, read_study
 
@@ -254,6 +254,18 @@ def test_receiver_decides_whether_a_literal_stays_a_text(name, text, expected):
     assert repr(read_value(text, find_receivers(Annotated, name))) == repr(expected)
 
 
+@pytest.mark.parametrize(
+    ("receiver", "text"),
+    [
+        (Receiver("greedy", default="False"), "True"),
+        (Receiver("hidden", default="(64,64)"), "(8,8)"),
+        (Receiver("label", str | None, None, is_checked=True), "True"),
+    ],
+)
+def test_literal_stays_a_text_for_a_receiver_that_parses_it_or_would_refuse_it(receiver, text):
+    assert read_value(text, [receiver]) == text
+
+
 def test_receiver_is_found_in_a_call_and_inside_another_agent():
     team = Experiment(
         name="team", environments=[COINS], agents=["each_observation(learner=annotated)"], horizon=5, replications=1
@@ -395,7 +407,8 @@ def test_search_reuses_no_tries_that_had_texts(bandits, plugin):
     backdate("old")
 
     assert "read flag=True as a text" in bandits(*words, "--sweep", "flag=[True,False]", "--out", "old").err
-    assert "If flag was then typed as False" in bandits(*words, "--sweep", "flag=[true,false]", "--out", "old").err
+    backdate("new")
+    assert not bandits(*words, "--sweep", "flag=[true,false]", "--out", "new").err
 
 
 @pytest.mark.filterwarnings("default::UserWarning")

@@ -45,7 +45,9 @@ def coerce_value(value: Any, hint: Any, where: str, parameter: str | None = None
 
 def widen_integers(value: Any, hint: Any) -> Any:
     """Return a value with floats for the integers that a hint declares as floats. Any other value stays as it is."""
-    members = split_union(hint)
+    if type(value) is float:
+        return value
+    members = (float,) if hint is float else split_union(hint)  # the usual hint of a large matrix's items
     if isinstance(value, int | np.integer) and not isinstance(value, bool | Enum):
         is_exact = abs(int(value)) <= 2**53
         return float(value) if is_exact and float in members and int not in members else value

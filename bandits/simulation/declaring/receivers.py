@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import ast
 import inspect
 import math
 import re
 import sys
 import typing
+import warnings
 from contextlib import suppress
 from functools import partial
 from typing import Any, Literal, NamedTuple
@@ -50,9 +52,19 @@ class Receiver(NamedTuple):
         """Whether the annotation names texts, or collections of texts, and nothing else but None."""
         return _list_item_types(self.hint) - {type(None)} == {str}
 
+    @property
+    def _parses_texts(self) -> bool:
+        """Whether the default is the text of a value, such as "False" or "(64,64)", and no annotation says more."""
+        if self.hint is Any and isinstance(self.default, str):
+            with suppress(SyntaxError, TypeError, ValueError), warnings.catch_warnings(action="ignore"):
+                return not isinstance(ast.literal_eval(self.default), str)
+        return False
+
     def keeps_text(self, value: object) -> bool:
         """Return whether a literal of Python that is no JSON, and has this value, stays the text that was typed."""
         types = _list_item_types(self.hint)
+        if self._parses_texts or (isinstance(value, bool) and self.is_checked and self.takes_only_texts):
+            return True
         if value is None or isinstance(value, bool):
             return types == {str} and self.default is not None
         if isinstance(value, float) and not math.isfinite(value) and str in self._default_types:
