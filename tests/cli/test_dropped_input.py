@@ -39,7 +39,7 @@ def test_registered_name_means_that_agent_and_another_word_selects_by_value():
     assert choose_agents(study, ["random"]).agents == study.agents[1:]
 
 
-@pytest.mark.parametrize("value", [agent("ucb1", c=0.1), {"c": 0.1}, int])
+@pytest.mark.parametrize("value", [agent("ucb1", c=0.1), int])
 def test_dict_of_agents_is_refused_but_other_dicts_play_their_keys(value):
     with pytest.raises(BadParameter, match=r"\.named\(title\)"):
         STUDY.replace(agents={"ucb1": value})
@@ -49,6 +49,11 @@ def test_dict_of_agents_is_refused_but_other_dicts_play_their_keys(value):
 @pytest.mark.parametrize("value", [agent("ucb1"), {}, {"color": "red"}, lookup("agent", "ucb1").user_class])
 def test_dict_plays_if_its_values_add_nothing_to_its_keys(value):
     assert STUDY.replace(agents={"ucb1": value}).agents == (agent("ucb1"),)
+
+
+def test_dict_of_parameters_or_styles_plays_its_keys_with_a_warning():
+    with pytest.warns(UserWarning, match="only the keys play"):
+        assert STUDY.replace(agents={"ucb1": {"c": "red"}}).agents == (agent("ucb1"),)
 
 
 def test_merging_names_the_lost_title():
@@ -84,9 +89,11 @@ def test_every_beside_checkpoints_gets_a_warning_unless_it_is_given_later():
     listed = STUDY.replace(checkpoints=[7, 13])
 
     assert change(listed, every=20).cells()[0].checkpoints == (20, 40)
-    assert listed.replace(every=20).cells()[0].checkpoints == (20, 40)
+    assert listed.replace(every=20).replace(seed=1).cells()[0].checkpoints == (20, 40)
+    assert change(listed, every=10, horizon=30).cells()[0].checkpoints == (10, 20, 30)
+    assert listed.replace(every=20).replace(every=None).recorded_rounds == (7, 13, 40)
     with pytest.warns(UserWarning, match="every=20 replaces the checkpoints"):
-        STUDY.replace(checkpoints=[7, 13], every=20).cells()
+        Experiment(name="both", environments=COINS, agents="ucb1", checkpoints=[7, 13], every=20, **SMALL).cells()
 
 
 def test_trace_of_fewer_rounds_gets_a_warning_only_if_the_study_has_the_checkpoints():

@@ -441,3 +441,18 @@ def test_integer_plays_beside_an_equal_default_of_type_float():
 
     assert table["agent"].tolist() == ["optimist", "optimist(start=1)", "optimist(start=2)"]
     assert table["regret"].tolist() == [0, 0, 0]
+
+
+def test_integer_has_the_key_of_an_equal_default_of_a_positional_parameter():
+    @register_agent("positional")
+    class Positional:
+        def __init__(self, n_arms, c: float = 1.0):
+            pass
+
+        def select_arm(self):
+            return 0
+
+        def update(self, arm, reward):
+            pass
+
+    assert agent("positional", c=1).identity == agent("positional", c=1.0).identity == agent("positional").identity

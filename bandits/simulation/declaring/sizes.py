@@ -56,11 +56,11 @@ def _loses_value(kind: SpecKind, key: object, value: object) -> bool:
 
 def check_specs(kind: SpecKind, specs: Any, experiment: str) -> tuple[Spec, ...]:
     """Return the agents, environments or trials of an experiment as a tuple; a single one needs no list."""
-    if isinstance(specs, Mapping) and any(_loses_value(kind, *item) for item in specs.items()):
-        raise BadParameter(
-            f"{kind}s must be a list, got a dict, of which only the keys would play: write "
-            f"[{kind}(name, **parameters).named(title), ...]"
-        )
+    if isinstance(specs, Mapping) and (lost := [specs[key] for key in specs if _loses_value(kind, key, specs[key])]):
+        remedy = f"write [{kind}(name, **parameters).named(title), ...]"
+        if not all(isinstance(value, Mapping) for value in lost):
+            raise BadParameter(f"{kind}s must be a list, got a dict, of which only the keys would play: {remedy}")
+        warn_at_caller(f"{kind}s is a dict, of which only the keys play. If its values are parameters, {remedy}")
     if not isinstance(specs, Iterable) or isinstance(specs, str):
         specs = [specs]
     checked = tuple(as_spec(kind, spec) for spec in specs)
