@@ -200,7 +200,7 @@ class _StudyFile:
                 study = study.replace(**{key: values[key]})
                 if key in ("checkpoints", "every"):
                     _ = study.recorded_rounds  # checks the checkpoints against the horizon
-        return study
+        return study.replace(checkpoints=study.checkpoints, every=study.every)  # so a file with both gets a warning
 
     def _check_smoke(self, study: Experiment) -> None:
         for key, value in study.smoke.items():

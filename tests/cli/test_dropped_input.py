@@ -8,7 +8,7 @@ import pytest
 
 from bandits import Experiment, agent, environment, register_agent, register_environment, simulate
 from bandits.cli.agent_names import choose_agents
-from bandits.cli.experiments import apply_changes, declare_from_options
+from bandits.cli.experiments import apply_changes, declare_from_options, find_experiment
 from bandits.cli.options import Changes
 from bandits.errors import BadParameter
 from bandits.registry import lookup
@@ -93,7 +93,15 @@ def test_every_beside_checkpoints_gets_a_warning_unless_it_is_given_later():
     assert change(listed, every=10, horizon=30).cells()[0].checkpoints == (10, 20, 30)
     assert listed.replace(every=20).replace(every=None).recorded_rounds == (7, 13, 40)
     with pytest.warns(UserWarning, match="every=20 replaces the checkpoints"):
-        Experiment(name="both", environments=COINS, agents="ucb1", checkpoints=[7, 13], every=20, **SMALL).cells()
+        STUDY.shortened(checkpoints=[7, 13], every=20).cells()
+
+
+def test_study_file_with_every_and_checkpoints_gets_a_warning(tmp_path):
+    fields = f'horizon = 40\ncheckpoints = [7]\nevery = 20\nagents = ["ucb1"]\nenvironments = ["{COINS.label}"]'
+    (file := tmp_path / "study.toml").write_text(fields)
+
+    with pytest.warns(UserWarning, match="every=20 replaces the checkpoints"):
+        change(find_experiment(str(file)), horizon=30).cells()
 
 
 def test_trace_of_fewer_rounds_gets_a_warning_only_if_the_study_has_the_checkpoints():
