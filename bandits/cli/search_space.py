@@ -47,6 +47,8 @@ def list_arguments(function: Callable[..., Any], name: str) -> list[Receiver]:
 def restore_former_texts(out: str, space: dict[str, Any], original_texts: Mapping[str, list[str]]) -> dict[str, Any]:
     """Return the space with which a function's search goes on. Releases up to 0.18.0 read ``.5`` as a text.
 
+    Their folders do not show whether ``False`` was a value or a text, so such a value gets a warning.
+
     Raises:
         RunFolderError: The function has got a text for ``True``, ``False`` or ``None``.
     """
@@ -61,6 +63,8 @@ def restore_former_texts(out: str, space: dict[str, Any], original_texts: Mappin
             raise RunFolderError(f"{origin}, and read {name}={text} as a text: choose a new folder")
         if was_text:
             warn_at_caller(f"{origin}, so the function still gets {name}={text} as a text")
+        elif value is False or value is None:
+            warn_at_caller(f"{origin}. If {name} was then typed as {value}, its tries got a text: choose a new folder")
         return text if was_text else value
 
     lists = original_texts.items()

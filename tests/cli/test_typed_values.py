@@ -407,8 +407,7 @@ def test_search_reuses_no_tries_that_had_texts(bandits, plugin):
     backdate("old")
 
     assert "read flag=True as a text" in bandits(*words, "--sweep", "flag=[True,False]", "--out", "old").err
-    backdate("new")
-    assert not bandits(*words, "--sweep", "flag=[true,false]", "--out", "new").err
+    assert "If flag was then typed as False" in bandits(*words, "--sweep", "flag=[true,false]", "--out", "old").err
 
 
 @pytest.mark.filterwarnings("default::UserWarning")
