@@ -16,7 +16,10 @@ from ...io.tables.table import Table
 
 @dataclass(eq=False)
 class Records:
-    """The records of the file or data frame ``data``, without the ``roles``: the arm, the reward and the propensity."""
+    """The records of the file or data frame ``data``, without the ``roles``: the arm, the reward and the propensity.
+
+    Read the records from the result of `take_snapshot`, in which ``data`` is a file's bytes or a copy of the frame.
+    """
 
     data: Any
     decimal: str | None
