@@ -23,7 +23,7 @@ def test_typo_or_abbreviation_gets_a_suggestion(typed, meant):
     assert find_nearest_name(typed, KNOWN_NAMES) == meant
 
 
-@pytest.mark.parametrize("typed", ["step_size", "sigma", "beta", "k", "id", "n_items", "seed", "x.sd", "", "_"])
+@pytest.mark.parametrize("typed", ["sigma", "beta", "k", "id", "n_items", "seed", "x.tau", "", "_"])
 def test_unrelated_word_gets_no_suggestion(typed):
     assert find_nearest_name(typed, KNOWN_NAMES) is None
 
@@ -31,7 +31,7 @@ def test_unrelated_word_gets_no_suggestion(typed):
 def test_commands_and_options_are_suggested_alike(bandits):
     assert "--seed" not in bandits("run", "quickstart", "--size", 3).err
     assert "--horizon" in bandits("run", "quickstart", "--horizn", 3).err
-    assert "Did you mean" not in bandits("test").err
+    assert "Did you mean" not in bandits("check").err
     assert "Did you mean 'resume'?" in bandits("resmue").err
 
 

@@ -64,7 +64,7 @@ def test_replacing_an_open_file_is_retried(tmp_path, monkeypatch):
         replace(beside, path)
 
     monkeypatch.setattr(Path, "replace", refuse_twice)
-    monkeypatch.setattr(disk, "sys", WINDOWS)
+    monkeypatch.setattr("bandits.atomic_files.sys", WINDOWS)
     disk.Disk().write(tmp_path / "run.json", b"new")
 
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"run.json": b"new"}

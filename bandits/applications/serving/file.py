@@ -19,8 +19,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ...atomic_files import remove_leftovers
 from ...errors import PolicyFileError, StoreError
-from ...io.store.cache import remove_leftovers
 from ...io.store.disk import Disk
 
 Arrays = Mapping[str, NDArray[Any]]

@@ -1,21 +1,17 @@
 """Atomic, durable writes to a local disk: files survive a power loss.
 
-A file is written under a temporary name, flushed to the disk, and then renamed, so the final name never refers to a
-partial file. The new names become durable with `Disk.settle`, which flushes once per folder, not once per file.
+A file is flushed to the disk before it gets its final name. The new names become durable with `Disk.settle`, which
+flushes once per folder, not once per file.
 """
 
 from __future__ import annotations
 
 import errno
 import os
-import sys
-import time
 from contextlib import suppress
 from pathlib import Path
 
-from .cache import temporary_path
-
-_RETRY_DELAYS_S = (0.01, 0.05, 0.25, 1.0)
+from ...atomic_files import open_replacement, replace_file
 
 
 class Disk:
@@ -26,22 +22,15 @@ class Disk:
 
     def write(self, path: Path, data: bytes) -> None:
         """Write or replace a file atomically. The file's folder must exist."""
-        temporary = temporary_path(path)
-        try:
-            with temporary.open("xb") as file:
-                file.write(data)
-                file.flush()
-                os.fsync(file.fileno())
-            _replace(temporary, path)
-        except BaseException:
-            with suppress(OSError):
-                temporary.unlink()
-            raise
+        with open_replacement(path) as file:
+            file.write(data)
+            file.flush()
+            os.fsync(file.fileno())
         self._unflushed_folders.add(path.parent)
 
     def move(self, path: Path, new_path: Path) -> None:
         """Rename a file. The target folder must exist."""
-        _replace(path, new_path)
+        replace_file(path, new_path)
         self._unflushed_folders |= {path.parent, new_path.parent}
 
     def make_folder(self, path: Path) -> None:
@@ -59,20 +48,6 @@ class Disk:
             with suppress(FileNotFoundError):  # the folder was removed
                 _flush_folder(folder)
             self._unflushed_folders.discard(folder)
-
-
-def _replace(source: Path, path: Path) -> None:
-    """Rename a file, with retries on Windows.
-
-    Windows refuses while a reader, such as ``bandits watch``, has the target open.
-    """
-    pauses = _RETRY_DELAYS_S if sys.platform == "win32" else ()
-    for pause in pauses:
-        with suppress(PermissionError):
-            source.replace(path)
-            return
-        time.sleep(pause)
-    source.replace(path)
 
 
 def _flush_folder(folder: Path) -> None:

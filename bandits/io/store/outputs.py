@@ -9,9 +9,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
+from ...atomic_files import open_replacement, remove_leftovers
 from ...errors import RunFolderError
-from .cache import remove_leftovers, temporary_path
-from .disk import Disk
 from .folders import LOCK
 from .run_folder import RunFolder
 
@@ -30,24 +29,19 @@ def open_output(path: Path) -> Iterator[BinaryIO]:
 
         is_replaceable = target.is_file() and os.access(target, os.W_OK) and os.access(target.parent, os.W_OK)
         in_place = path.exists() and not is_replaceable  # a pipe gets the output, and a read-only file refuses
-        with path.open("wb") if in_place else _open_replacement(target) as file:
+        with path.open("wb") if in_place else _open_with_same_mode(target) as file:
             yield file
     except OSError as error:
         raise RunFolderError(f"cannot write {path}: {error.strerror}. Choose another --out.") from error
 
 
 @contextmanager
-def _open_replacement(target: Path) -> Iterator[BinaryIO]:
+def _open_with_same_mode(target: Path) -> Iterator[BinaryIO]:
     remove_leftovers(target.parent, target.name)
-    temporary = temporary_path(target)
-    try:
-        with temporary.open("xb") as file:
-            with suppress(OSError):  # there is no former file, or the disk has no permissions
-                shutil.copymode(target, temporary)
-            yield file
-        Disk().move(temporary, target)
-    finally:
-        temporary.unlink(missing_ok=True)
+    with open_replacement(target) as file:
+        with suppress(OSError):  # there is no such file yet, or the disk has no permissions
+            shutil.copymode(target, file.name)
+        yield file
 
 
 def _refuse_run_file(path: Path, target: Path) -> None:

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from bandits.io.store import cache
-from bandits.io.store.cache import remove_leftovers, write_whole
+from bandits.atomic_files import STALE_S, remove_leftovers
+from bandits.io.store.cache import write_whole
 
 KILLED_WRITER = """
 import os, pathlib, signal, sys
@@ -65,7 +65,7 @@ def test_only_stale_files_and_files_of_dead_processes_are_removed(tmp_path, monk
     for name in names.values():
         (tmp_path / name).write_bytes(b"half")
     for name in ("old", "old elsewhere"):
-        os.utime(tmp_path / names[name], (0, time.time() - cache.STALE_S - 60))
+        os.utime(tmp_path / names[name], (0, time.time() - STALE_S - 60))
 
     remove_leftovers(tmp_path)
 
@@ -74,11 +74,10 @@ def test_only_stale_files_and_files_of_dead_processes_are_removed(tmp_path, monk
 
 
 def test_failed_write_leaves_no_file(tmp_path, monkeypatch):
-    def write_to_full_disk(path, data):
-        path.touch()
+    def write_to_full_disk(path, target):
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr(Path, "write_bytes", write_to_full_disk)
+    monkeypatch.setattr(Path, "replace", write_to_full_disk)
 
     with pytest.raises(OSError, match="No space left"):
         write_whole(tmp_path / "a.json", b"new")

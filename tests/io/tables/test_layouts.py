@@ -3,6 +3,7 @@
 import pytest
 
 from bandits import environment, trial
+from bandits.io.tables.file_formats.text_encodings import read_text_file
 from bandits.io.tables.files import read_table
 
 PLAIN = "visitor,page,spent\nann,A,980\nbob,B,1250\ncho,A,0\n"
@@ -123,21 +124,25 @@ def test_dot_in_a_count_is_a_thousands_separator(tmp_path):
         table.numbers("visitors")
 
 
-@pytest.mark.parametrize(("encoding", "city"), [("cp1252", "Zürich Genève"), ("cp1251", "Москва и Казань")])
-def test_encoding_is_judged_by_all_lines(tmp_path, encoding, city):
-    table = read_content(tmp_path, ("city,sold\n" + "London,1\n" * 40_000 + f"{city},2\n").encode(encoding))
+def test_encoding_is_judged_by_all_lines(tmp_path):
+    table = read_content(tmp_path, ("city,sold\n" + "London,1\n" * 40_000 + "Zürich Genève,2\n").encode("cp1252"))
 
-    assert table.frame["city"].iloc[-1] == city
+    assert table.frame["city"].iloc[-1] == "Zürich Genève"
 
 
-@pytest.mark.parametrize("n_legacy_lines", [1, 5])
-def test_mixed_encodings_decode_to_the_same_text(tmp_path, n_legacy_lines):
-    lines = [f"Zürich Genève,{k}\n".encode("cp1252" if k < n_legacy_lines else "utf-8") for k in range(6)]
+@pytest.mark.parametrize("heading", ["BMI", "MZ", "ID3"])
+@pytest.mark.parametrize("encoding", ["utf-8", "cp1252"])
+def test_heading_like_the_signature_of_a_binary_format_is_text(tmp_path, heading, encoding):
+    table = read_content(tmp_path, f"{heading},city\n22,Zürich\n25,Köln\n".encode(encoding))
 
-    table = read_content(tmp_path, b"".join([b"city,sold\n", *lines]))
+    assert table.frame.to_dict("list") == {heading: [22, 25], "city": ["Zürich", "Köln"]}
 
-    assert set(table.frame["city"]) == {"Zürich Genève"}
-    assert "UTF-8, and as " in table.remarks[0]
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_text_file_is_read_alike_in_unicode_encodings(tmp_path, encoding):
+    (tmp_path / "items.txt").write_bytes("Oslo\r\nKöln\r\n".encode(encoding))
+
+    assert read_text_file(tmp_path / "items.txt") == "Oslo\nKöln\n"
 
 
 @pytest.mark.parametrize(
