@@ -72,9 +72,6 @@ class Preparation:
     def __setstate__(self, state: dict[str, object]) -> None:
         vars(self).update({"time_units": {}} | state)  # older pickles lack this field
 
-    def _select_hashed_state(self) -> dict[str, object]:
-        return {name: value for name, value in vars(self).items() if name != "time_units"}  # as in stored fingerprints
-
     def __call__(self) -> Preparation:
         """Return this object, so that it can be passed as the function `Problem.preparation`."""
         return self

@@ -94,11 +94,6 @@ class EditPhotographs(ShowsPhotographs, Edit, DeclaresVerdictRules):
         self.dtype = dtype
         self.offload = checks.choice("offload", offload, OFFLOADS)
 
-    @staticmethod
-    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
-        """Return whether the images are the user's, which may be transparent."""
-        return bool(parameters["images"])
-
     def _declare_verdict_rules(self) -> VerdictRules:
         remark = "No verdict, because no metric reads the prompt, and an unedited copy has the highest similarity"
         return VerdictRules(can_judge=False, remark=f"{remark}: look at the images in the report")

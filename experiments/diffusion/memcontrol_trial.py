@@ -60,11 +60,6 @@ class MemControl:
     smaller_is_better: ClassVar = ("copies", "frechet")
     counts: ClassVar = ("total_steps", "chosen_steps", "chosen_blocks")
 
-    @staticmethod
-    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
-        """Return whether the search uses TPE, which treated categories as real numbers in version 1."""
-        return parameters["by"] == "tpe" and parameters["method"] not in ("random_masks", "lora", "full")
-
     def __init__(
         self,
         *,

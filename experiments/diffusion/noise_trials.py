@@ -21,7 +21,6 @@ from bandits.neural.pipelines.offloading import OFFLOADS
 from bandits.registry import entries, find, lookup
 
 from .photographs import FAMILIES, MAX_SIDE, check_pipeline, picture, tile_images
-from .restoration_trials import has_fractional_stride
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -144,7 +143,6 @@ class NoiseDigits(NoiseSearch):
     smaller_is_better: ClassVar = ("distance",)
     pooled: ClassVar = ("model_seed",)
     task: ClassVar = ("calls", "samples", "steps", "training")
-    differs_between_versions = staticmethod(has_fractional_stride)
 
     def __init__(
         self,

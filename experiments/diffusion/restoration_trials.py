@@ -37,11 +37,6 @@ CHOICES = {
 }
 
 
-def has_fractional_stride(parameters: Mapping[str, Any]) -> bool:
-    """Return whether a trial's steps do not divide the 1000 indices of the package's schedules."""
-    return bool(1000 % max(parameters["steps"], 1))
-
-
 class Restore(MethodTrial, DeclaresVerdictRules):
     """Base class that validates and stores the parameters that the trials share.
 
@@ -78,15 +73,6 @@ class Restore(MethodTrial, DeclaresVerdictRules):
         """Accept every solver of a user's, and the built-in ``methods``."""
         restorer: Restorer = entry.target
         return restorer if entry.name in cls.methods or not entry.built_in else None
-
-    @staticmethod
-    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
-        """Return whether the time steps may differ from those of version 1."""
-        restorer = BUILT_IN.get(parameters["method"])
-        options = parameters.get("options") or {}
-        if restorer is None or not isinstance(options, Mapping):
-            return True
-        return restorer.starts_from_noise(options) and has_fractional_stride(parameters)
 
     def __init__(
         self,

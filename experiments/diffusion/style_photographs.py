@@ -18,7 +18,6 @@ from bandits import checks, register_trial
 
 from .photographs import MAX_SIDE, ShowsPhotographs, picture, save_kept_images
 from .reference_images import METHODS, ReferenceMnist
-from .restoration_trials import has_fractional_stride
 from .style_images import check_options
 
 if TYPE_CHECKING:
@@ -105,11 +104,6 @@ class StylePhotographs(ShowsPhotographs):
         self.guidance = guidance
         self.decoder_steps = decoder_steps
         self.dtype = dtype
-
-    @staticmethod
-    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
-        """Return whether the time steps or the images may differ from those of version 1."""
-        return bool(parameters["images"]) or has_fractional_stride(parameters)
 
     def check(self) -> None:
         """Check that the pipeline exists, is usable, has the declared digest and supports the image size."""

@@ -70,11 +70,6 @@ class _OnDigits(UnlearningTrial, DeclaresVerdictRules):
         return load_labelled_images(self.images)
 
     @staticmethod
-    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
-        """Return whether the images come from files."""
-        return bool(parameters.get("images"))
-
-    @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
         """Fill in the digest of the images when a trial is declared."""
         images = given.get("images")

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from ...errors import BadParameter
-from ...io.plugins.sources import is_installed
 from ...protocol import method
-from ..checking.used_names import can_return_value, list_class_functions, list_functions, list_names
+from ..checking.used_names import can_return_value
 from .calls import find_method, format_signature, list_parameters, list_positional_names
 
 SIGNATURES = {"send": ("t",), "receive": ("t", "sender", "message")}
@@ -57,36 +54,6 @@ def read_messaging(learner: Any) -> Messaging:
     if sends:
         _check_methods(learner)
     return Messaging(sends, server is not None or (sends and can_return_value(learner.send)), server)
-
-
-def may_mark_arms(learner: Any) -> bool:
-    """Return whether a learner's class or server names ``as_arm``, also through the user's helpers."""
-    server = read_messaging(learner).server
-    to_visit = _list_code(learner) + _list_code(server and server.cls)
-    own_modules = {function.__module__ for function in to_visit}
-    visited = set()
-    while to_visit:
-        function = to_visit.pop()
-        if function in visited:
-            continue
-        visited.add(function)
-        names = list_names(function.__code__)
-        if "as_arm" in names:
-            return True
-        if function.__module__ not in own_modules and is_installed(str(function.__module__)):
-            continue
-
-        helpers = [function.__globals__.get(name) for name in names]
-        modules = [helper for helper in helpers if isinstance(helper, ModuleType) and not is_installed(helper.__name__)]
-        helpers += [vars(module).get(name) for module in modules for name in names]
-        with suppress(ValueError):  # a variable of the closure has no value yet
-            helpers += [cell.cell_contents for cell in function.__closure__ or ()]
-        to_visit += [code for helper in helpers for code in _list_code(helper)]
-    return False
-
-
-def _list_code(member: object) -> list[FunctionType]:
-    return list_class_functions(member) if isinstance(member, type) else list(list_functions(member))
 
 
 def _check_methods(cls: type) -> None:

@@ -23,12 +23,10 @@ from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.text.installing import install_command
 
-from ..._identifiers import add_identifier_digest
 from ..linear import compute_max_norm
 from .arrays import convert_arrays
 from .features import NUMBERS, Encoding, add_embedding
 from .forms import choose_feature_columns, make_array_features, make_table_features
-from .multi_hot import mark_label_sets
 from .sparse_data import make_file_features
 
 BUILT_IN = ("digits", "breast_cancer", "covertype_like")
@@ -75,7 +73,7 @@ def resolve_classification(parameters: Mapping[str, Any]) -> dict[str, Any]:
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
         matrix = {as_text(name): row for name, row in matrix.iterrows()}
     resolved |= keep_record(_align_rewards(matrix))
-    return add_embedding(mark_label_sets(add_identifier_digest(resolved), parameters))
+    return add_embedding(resolved)
 
 
 def _align_rewards(matrix: Any) -> Aligned:

@@ -60,7 +60,6 @@ class Encoding:
     embedding: str | None = None
     standardise: Standardise = "all"
     shape: tuple[int, ...] = ()
-    multi_hot: bool = False  # whether a cell such as "comedy|drama" is split into labels
 
 
 NUMBERS = Encoding()  # the default: no declared categories, texts or encoder
@@ -207,8 +206,6 @@ def find_categorical_columns(
 
 def find_separators(table: Table, names: Sequence[str], encoding: Encoding) -> dict[str, str]:
     """Return the multi-label columns with their separators. A column that is named as categories is not split."""
-    if not encoding.multi_hot:
-        return {}
     category_columns = {*map(table.find, encoding.categories), *table.schema.categories}
     return {
         name: separator for name in names if name not in category_columns and (separator := find_separator(table, name))

@@ -18,7 +18,6 @@ from bandits.text.wording import file_size
 
 from .features import add_embedding
 from .forms import Features
-from .multi_hot import mark_label_sets
 from .rows import Rows
 from .scores import Scores
 
@@ -30,7 +29,7 @@ _MIN_CODE_RATIO = 4  # a code must be this many times as large as every other sc
 
 def resolve_scored(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Resolve the parameters of `scored`: recognise a file without a suffix, and add the digests."""
-    return add_embedding(mark_label_sets(resolve_data_path(parameters, [BUILT_IN]), parameters))
+    return add_embedding(resolve_data_path(parameters, [BUILT_IN]))
 
 
 @dataclass(frozen=True, eq=False)

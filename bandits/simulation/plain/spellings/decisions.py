@@ -51,10 +51,10 @@ def list_notes(binding: Reading, instance: object, unoffered: Collection[str] = 
 
 
 def _list_overrides(binding: Reading, instance: object, unoffered: Collection[str]) -> Iterator[str]:
-    """Yield a line for each value of the user's that the engine overrides, and that a former release left alone."""
-    former = read_constructor(binding.make, binding.form, for_key=True, given=binding.given)
+    """Yield a line for each value of the user's that the engine overrides."""
+    unfilled = read_constructor(binding.make, binding.form, given=binding.constructor.undecided)
     filled = binding.constructor.call.names.values()
-    for parameter in former.parameters:
+    for parameter in unfilled.parameters:
         name = parameter.name
         if name in filled and name not in unoffered and not is_required(parameter) and parameter.default is not None:
             default = f"{parameter.default!r:.40}"
@@ -126,7 +126,7 @@ def _list_exceptions(binding: Reading, instance: object) -> Iterator[str]:
                 "reward from outcomes() in every run, remove the default"
             )
 
-    if has_helper_answer(instance, binding.form, binding.for_key):
+    if has_helper_answer(instance, binding.form):
         yield "the class calls its own answer(), so that method counts as a helper, and ends no replication"
 
 

@@ -35,7 +35,7 @@ def decide_dimension(reading: Reading, problem: Problem, parameters: Mapping[str
     if len(names.get("n_arms", "")) > 1:  # a word outweighs the position; a letter does not
         return reading
 
-    constructor = read_constructor(reading.make, "agent", reading.for_key, parameters, without=("n_features",))
+    constructor = read_constructor(reading.make, "agent", parameters, without=("n_features",))
     if not constructor.is_in_order or constructor.call.names["n_arms"] != name:
         return reading
 

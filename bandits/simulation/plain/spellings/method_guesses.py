@@ -40,7 +40,7 @@ def guess_method_name(holder: object, listed: str) -> str | None:
     return names[0] if names else None
 
 
-def guess_method_call(offer: Offer, reader: MethodReader, for_key: bool) -> Call:
+def guess_method_call(offer: Offer, reader: MethodReader) -> Call:
     """Guess the call of a method that a reader has found.
 
     Raises:
@@ -49,15 +49,15 @@ def guess_method_call(offer: Offer, reader: MethodReader, for_key: bool) -> Call
     """
     key, function, order, named_roles, known = offer
     if reader.form == "learner":
-        return _restore_listed(_guess_learner_call(offer, reader, for_key), function, order, for_key)
+        return _restore_listed(_guess_learner_call(offer, reader), function, order)
     if reader.form == "environment":
-        return _restore_listed(_guess_environment_call(function, order, known), function, ("t", *order), for_key)
+        return _restore_listed(_guess_environment_call(function, order, known), function, ("t", *order))
 
     call = guess_call(function, order, named_roles, known)
     if key != "update":
         return call
 
-    call = _restore_listed(call, function, order, for_key)
+    call = _restore_listed(call, function, order)
     if reader.problem is not None:
         takes_context = not CONTEXT_ROLES.isdisjoint(reader.methods["act"].call.names)
         _check_update_names(function, call, reader.problem, takes_context)
@@ -120,9 +120,9 @@ def _drop_accidental_roles(roles: Roles, positional: Sequence[Parameter], order:
     }
 
 
-def _restore_listed(guess: Call, function: Callable[..., Any], order: Sequence[str], for_key: bool) -> Call:
+def _restore_listed(guess: Call, function: Callable[..., Any], order: Sequence[str]) -> Call:
     """Give each name of ``order`` its own value, if a guess gave that value to an option or to no argument."""
-    if for_key or takes_unnamed(function):
+    if takes_unnamed(function):
         return guess
     parameters = list_parameters(function)
     roles = {name: role for role, name in guess.names.items()}
@@ -142,7 +142,7 @@ def _guess_environment_call(function: Callable[..., Any], order: Sequence[str], 
     return call if call.names.get("t") == "t" else call.without({"t"} - call.required)
 
 
-def _guess_learner_call(offer: Offer, reader: MethodReader, for_key: bool) -> Call:
+def _guess_learner_call(offer: Offer, reader: MethodReader) -> Call:
     """Guess the call of a learner's method. The context may have any name.
 
     Raises:
@@ -156,8 +156,7 @@ def _guess_learner_call(offer: Offer, reader: MethodReader, for_key: bool) -> Ca
     # Releases up to 0.6.0 passed the first arguments by position, so they stay there unless words say otherwise.
     by_position = dict(zip((p.name for p in select_positional(parameters)), order, strict=False))
     has_all_positions = len(by_position) == len(order)
-    uses_positions = not for_key
-    may_be_positional = can_send(reader.holder) and has_all_positions and uses_positions
+    may_be_positional = can_send(reader.holder) and has_all_positions
     leading = by_position
     if not has_all_positions or any(roles.get(word, role) != role for word, role in by_position.items()):
         leading = match_synonyms(parameters, order)
@@ -180,7 +179,7 @@ def _guess_learner_call(offer: Offer, reader: MethodReader, for_key: bool) -> Ca
         known[unknown] = "context"
 
     call = guess_call(function, order, offer.named_roles, known)
-    if not for_key and "t" in call.names and not _may_be_round(call.names["t"], parameters):
+    if "t" in call.names and not _may_be_round(call.names["t"], parameters):
         return call.without(["t"])
     return call
 

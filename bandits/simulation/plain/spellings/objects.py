@@ -73,10 +73,10 @@ def _read_player(
         refuse_unused_features(reading, first, first_problem)
     start(reading, problem)
 
-    if has_helper_answer(first, reading.form, reading.for_key):
+    if has_helper_answer(first, reading.form):
         check_helper_answer(first)
     report(list_notes(reading, first, list_unoffered_roles(problem)))
-    return replace(reading, shares_propensities=shares_propensities(first, reading.for_key))
+    return replace(reading, shares_propensities=shares_propensities(first))
 
 
 def _read_environment(reading: Reading, construct: Construct, start: Start) -> Reading:

@@ -23,19 +23,19 @@ from ..roles import HOOKS, Form
 _NOT_IN_PLAY = ("__repr__", "__str__", "leading", "estimate", "estimate_rewards", "played")
 
 
-def is_helper(holder: object, name: str, roles: Collection[str], for_key: bool) -> bool:
+def is_helper(holder: object, name: str, roles: Collection[str]) -> bool:
     """Return whether a method is the helper of its class, although it has the signature of an optional method."""
     if name in ("begin", "played", "gap_of") or "estimate" in roles:
         return is_own_helper(holder, name)
-    return name == "answer" and not for_key and is_own_helper(holder, name, ignoring=_NOT_IN_PLAY)
+    return name == "answer" and is_own_helper(holder, name, ignoring=_NOT_IN_PLAY)
 
 
-def has_helper_answer(holder: object, form: Form, for_key: bool) -> bool:
+def has_helper_answer(holder: object, form: Form) -> bool:
     """Return whether an agent or learner has an ``answer()`` that release 0.7.0 would call, and that is a helper."""
     function = find_method(holder, "answer")
     if function is None or "answer" not in HOOKS.get(form, ()) or any(p.name != "t" for p in list_parameters(function)):
         return False
-    return is_helper(holder, "answer", (), for_key)
+    return is_helper(holder, "answer", ())
 
 
 def check_helper_answer(instance: Any) -> None:
@@ -57,9 +57,9 @@ def check_helper_answer(instance: Any) -> None:
     )
 
 
-def shares_propensities(holder: object, for_key: bool) -> bool:
+def shares_propensities(holder: object) -> bool:
     """Return whether an agent calls its own ``propensities``, so that one more call might change its plays."""
-    if for_key or find_method(holder, "propensities") is None:
+    if find_method(holder, "propensities") is None:
         return False
     return is_own_helper(holder, "propensities", ignoring=_NOT_IN_PLAY)
 
