@@ -9,6 +9,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from bandits.errors import BadParameter
+from bandits.io.tables.file_formats.text_encodings import read_text_file
 
 Prompts = str | Sequence[str | int]  # a file, or a list
 
@@ -27,19 +28,8 @@ def read_prompts(prompts: Prompts) -> tuple[str, ...]:
     path = Path(prompts)
     if path.suffix.lower() in _TABLES:
         raise BadParameter(f"prompts: {path} is a table: save its prompts as a .txt file, one on each line")
-    try:
-        return _split_lines(path, path.read_bytes())
-    except OSError as error:
-        raise BadParameter(f"prompts: cannot read {path} ({error.strerror}): give a text file, or a list") from None
 
-
-@lru_cache(1)
-def _split_lines(path: Path, content: bytes) -> tuple[str, ...]:
-    try:
-        lines = tuple(line.decode("utf-8-sig") for line in content.rstrip(b"\r\n").splitlines()) or ("",)
-    except UnicodeDecodeError:
-        raise BadParameter(f"prompts: {path} is no text in UTF-8: save the file in that encoding") from None
-
+    lines = tuple(read_text_file(path).rstrip("\n").split("\n"))
     for number, line in enumerate(lines, 1):
         if not line.strip():
             raise BadParameter(f"prompts: line {number} of {path} is empty: write one prompt on each line")

@@ -9,13 +9,13 @@ import re
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import fields, is_dataclass, replace
 from itertools import accumulate
-from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from ...errors import BadParameter
 from ...interfaces import SupportsPhases, supports
+from ...io.tables.file_formats.text_encodings import read_text_file
 from ...numerics.streams import Streams
 from ...protocol import Feedback, Problem
 from ...registry import lookup
@@ -41,11 +41,7 @@ def list_items(items: Any) -> list[Any]:
 
 def read_item_lines(file: str) -> list[str]:
     """Read the items of a text file, one per non-blank line."""
-    try:
-        return [line for line in Path(file).read_text(encoding="utf-8-sig").split("\n") if line.strip()]
-    except (OSError, UnicodeError) as error:
-        reason = getattr(error, "strerror", None) or "it is not UTF-8"
-        raise BadParameter(f"cannot read items from {file}: {reason}. Give a text file with one item a line") from None
+    return [line for line in read_text_file(file).split("\n") if line.strip()]
 
 
 def describe_items(items: Sequence[Any]) -> str:

@@ -25,13 +25,3 @@ def write_whole(path: Path, data: bytes) -> None:
     remove_leftovers(path.parent)
     with open_replacement(path) as file:
         file.write(data)
-
-
-def has_process_ended(pid: int) -> bool:
-    """Return whether a process of this machine has ended; False for a number that cannot be a process ID."""
-    import psutil
-
-    try:
-        return not psutil.pid_exists(pid)
-    except OverflowError:
-        return False

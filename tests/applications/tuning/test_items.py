@@ -176,7 +176,7 @@ def test_command_gets_the_lines_of_a_file_as_items(tmp_path, monkeypatch):
     tune = ["tune", "expr {k} + {item}", "--sweep", "k=[10,30,20]", "--goal", "max", "--budget", "9", "--quiet"]
 
     assert "add --items FILE" in call(tune, fails=True)
-    assert "cannot read items from none.txt" in call([*tune, "--items", "none.txt"], fails=True)
+    assert "cannot read none.txt" in call([*tune, "--items", "none.txt"], fails=True)
 
     result = json.loads(call([*tune, "--items", "items.txt", "--out", "search", "--json"]))
     assert (result["best"]["settings"], result["best"]["value"]) == ({"k": 30}, 33)  # 30 plus the mean item

@@ -10,6 +10,7 @@ from functools import cache
 from pathlib import Path
 
 from bandits.errors import BadParameter
+from bandits.io.tables.file_formats.text_encodings import read_text_file
 
 MODULES = (
     "asyncio",
@@ -82,10 +83,7 @@ def _read_text(entry: Path) -> str:
         files = sorted(path for path in entry.rglob("[!.]*") if path.is_file())
     else:
         files = [entry]
-    try:
-        return "\n".join(path.read_text(encoding="utf-8-sig") for path in files)
-    except UnicodeDecodeError as error:
-        raise BadParameter(f"text: {entry} holds a file that is not text in UTF-8") from error
+    return "\n".join(map(read_text_file, files))
 
 
 @cache
