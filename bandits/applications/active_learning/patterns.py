@@ -40,19 +40,27 @@ def group_errors(links: Any, wrong: BoolArray) -> list[IntArray]:
         links: The graph of `link_neighbours`.
         wrong: Mask of the errors, (K,).
     """
-    from scipy.sparse.csgraph import connected_components
-
     errors = np.flatnonzero(wrong)
     if not errors.size:
         return []
-    _, group = connected_components(links[errors][:, errors], directed=False)
-    return [errors[group == label] for label in np.argsort(-np.bincount(group), kind="stable")]
+    group = _label_components(links, errors)
+    groups = np.split(errors[np.argsort(group, kind="stable")], np.cumsum(np.bincount(group))[:-1])
+    return sorted(groups, key=len, reverse=True)
+
+
+def _label_components(links: Any, items: IntArray) -> IntArray:
+    """Return the number of each item's connected component, in the graph of these items alone."""
+    from scipy.sparse.csgraph import connected_components
+
+    labels: IntArray = connected_components(links[items][:, items], directed=False)[1]
+    return labels
 
 
 def estimate_critical_size(links: Any, wrong: BoolArray) -> int:
     """Return the 95 % quantile of the largest group's size if errors lie at random (a permutation test)."""
     rng = np.random.default_rng(0)
-    sizes = [len(group_errors(links, rng.permutation(wrong))[0]) for _ in range(SHUFFLES)]
+    shuffled_errors = (np.flatnonzero(rng.permutation(wrong)) for _ in range(SHUFFLES))
+    sizes = [np.bincount(_label_components(links, errors)).max() for errors in shuffled_errors]
     return int(np.quantile(sizes, 0.95, method="higher"))
 
 

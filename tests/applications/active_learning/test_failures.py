@@ -143,3 +143,15 @@ def test_omitted_text_columns_are_named():
 
     assert "left out of the features: camera." in str(failures(table, right="right"))
     assert failures(table, right="right", features=["x"]).note is None
+
+
+@pytest.mark.parametrize("dimensions", [1, 3, 12, 40])
+@pytest.mark.parametrize("levels", [2, 5, 10**6])
+def test_nearest_neighbours_equal_a_sort_of_all_distances(dimensions, levels):
+    from scipy.spatial.distance import cdist
+
+    points = 1000 + np.random.default_rng(0).integers(levels, size=(300, dimensions)) / 7
+    squares = cdist(points, points, "sqeuclidean")
+    np.fill_diagonal(squares, np.inf)
+
+    assert nearest(points, 10).tolist() == np.argsort(squares, axis=1, kind="stable")[:, :10].tolist()
