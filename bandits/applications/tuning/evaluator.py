@@ -23,7 +23,7 @@ class Evaluator:
     """Evaluates settings, and keeps the tries.
 
     Attributes:
-        make_calls: Calls the objective.
+        caller: Calls the objective.
         goals: The directions of the objective's values, by name.
         seed: Seed of the search.
         seeded: Whether the objective takes a seed.
@@ -34,7 +34,7 @@ class Evaluator:
         tries: All tries so far.
     """
 
-    make_calls: Caller
+    caller: Caller
     goals: Goals
     seed: int
     seeded: bool
@@ -56,16 +56,26 @@ class Evaluator:
                     outcomes[n] = self._check_outcome(stored)
 
         calls = {n: self._make_arguments(requests[n], self.seed + n) for n in requests if n not in outcomes}
-        completions = self.make_calls(calls)
-        for number, settings in requests.items():
-            while number not in outcomes:
-                ended, outcome = next(completions)
-                outcomes[ended] = self._check_outcome(outcome)
-                if self.folder:
-                    self.folder.store_outcome(slots[ended], outcomes[ended])
-            self.tries.append(self._as_evaluation(settings, outcomes[number]))
-            if number in calls:
-                self.callback(number + 1, self.tries[-1])
+
+        def keep_outcome(number: int, outcome: Outcome) -> None:
+            checked = self._check_outcome(outcome)
+            if self.folder:
+                self.folder.store_outcome(slots[number], checked)
+            outcomes[number] = checked
+
+        try:
+            completions = self.caller.make_calls(calls)
+            for number, settings in requests.items():
+                while number not in outcomes:
+                    keep_outcome(*next(completions))
+                self.tries.append(self._as_evaluation(settings, outcomes[number]))
+                if number in calls:
+                    self.callback(number + 1, self.tries[-1])
+        except KeyboardInterrupt:
+            for number, outcome in self.caller.finish_calls():
+                if number in calls and number not in outcomes and not outcome.error:  # Ctrl-C may cause an error
+                    keep_outcome(number, outcome)
+            raise
 
         if len(self.tries) >= self.patience and all(attempt.error for attempt in self.tries):
             return []
@@ -76,7 +86,7 @@ class Evaluator:
         calls = [
             self._make_arguments(settings, FRESH_SEED_OFFSET + self.seed + j) for settings in winners for j in range(n)
         ]
-        outcomes = dict(self.make_calls(dict(enumerate(calls))))
+        outcomes = dict(self.caller.make_calls(dict(enumerate(calls))))
         return [
             [self._as_evaluation(settings, self._check_outcome(outcomes[i * n + j])) for j in range(n)]
             for i, settings in enumerate(winners)

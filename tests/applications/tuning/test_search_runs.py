@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import sys
 import threading
+from datetime import datetime
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -137,3 +139,73 @@ def test_search_has_a_report(bandits, metric, message):
 
     assert bandits("tune", "echo loss: {x} accuracy: {x} seed: {seed}", *options).code == 0
     assert message in Path("run/report.html").read_text()
+
+
+@pytest.mark.parametrize("at_once", [1, 3])
+def test_each_try_gets_copies_of_its_settings_and_item(at_once):
+    lock = threading.Lock()  # cannot be copied
+    items = [{"messages": ["question"], "client": lock, "state": SimpleNamespace(calls=0)} for _ in range(4)]
+
+    def count_entries(layers, item):
+        layers.append(10)
+        item["messages"].insert(0, "prompt")
+        item["state"].calls += 1
+        assert item["client"] is lock
+        return len(layers) + len(item["messages"]) + item["state"].calls
+
+    result = search(count_entries, {"layers": [[6], [32, 32]]}, items=items, tries=8, at_once=at_once)
+
+    assert {(attempt.label[:-8], attempt.value) for attempt in result.tries} == {
+        ("layers=[6]", 5),
+        ("layers=[32, 32]", 6),
+    }
+
+
+def test_exit_is_a_failed_try():
+    result = search(lambda n: sys.exit(3) if n == 1 else n, {"n": (1, 3)}, tries=3, by="random_search")
+
+    assert [attempt.error for attempt in result.tries if attempt.error] == ["SystemExit: 3"]
+    assert result.best.value == 2
+
+
+def test_ctrl_c_keeps_the_value_of_the_running_try(bandits, plugin):
+    file = plugin(
+        "import signal, threading, time\n"
+        "def loss(x):\n"
+        "    time.sleep(0.1)\n"  # until the main thread waits
+        "    signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)\n"
+        "    return 7 if loss.stop.wait(10) else 0\n"
+        "loss.stop = threading.Event()\n"
+    )
+
+    ended = bandits("tune", f"{file}:loss", "--sweep", "x=1..9", "--budget", 3, *RANDOM_SEARCH)
+
+    assert (ended.code, load("run").to_pandas().value.tolist()) == (130, [7])
+    assert "--out run" in ended.err
+
+
+def test_ctrl_c_in_the_callback_keeps_the_other_tries_of_the_batch():
+    all_running = threading.Barrier(3, timeout=10)
+
+    def loss(n):
+        all_running.wait()
+        return n
+
+    def interrupt(number, attempt):
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        search(loss, {"n": (1, 3)}, tries=3, at_once=3, by="random_search", out="run", tell=interrupt)
+
+    assert sorted(load("run").to_pandas().value) == [1, 2, 3]
+
+
+def test_searches_of_one_second_get_their_own_folders(bandits, monkeypatch):
+    monkeypatch.setattr("bandits.io.store.run_folder.datetime", SimpleNamespace(now=lambda zone: datetime(2026, 1, 1)))
+    tune = ("tune", "echo {x}", "--sweep", "x=1..3", "--goal", "min", "--budget", 1, "--by")
+
+    assert [bandits(*tune, by).code for by in ("random_search", "asha", "random_search")] == [0, 2, 0]
+    assert sorted(path.name for path in Path("results").iterdir()) == [
+        "tune-20260101T000000Z",
+        "tune-20260101T000000Z-2",
+    ]
