@@ -12,10 +12,10 @@ from ..errors import BadParameter, UsageError
 from ..neural.trials.tuning_settings import OPTIONS, find_method
 from ..scheduler.declaration import Declaration
 from ..simulation.declaring.definitions import list_declared_specs
-from ..simulation.declaring.literals import FLAT_LIST, read_value, split_list
-from ..simulation.declaring.receivers import Receiver, find_receivers
+from ..simulation.declaring.literals import FLAT_LIST, read_flat_list, read_value, split_list
+from ..simulation.declaring.receivers import Receiver, arrives_as_typed, find_receivers
 from ..simulation.declaring.spec.entry import select_entry
-from ..simulation.declaring.sweeps import find_paths
+from ..simulation.declaring.sweeps import MAX_CELLS, find_paths
 from ..simulation.specs import Spec
 from ..text.labels import split
 
@@ -76,11 +76,15 @@ def parse_values(text: str, find: FindReceivers = lambda target: ()) -> tuple[st
             return [read_value(item, column, depth=1) for item, column in zip(items, columns, strict=True)]
         return read_value(row, receivers, depth=1)
 
+    if FLAT_LIST.fullmatch(values_text[1:-1]) and values_text[0] == values_text[-1] == '"':  # no shell has removed them
+        values_text = values_text[1:-1]
     rows = split_list(values_text, receivers)
     has_rows = len(columns) > 1 and any(row.startswith("(") for row in rows)
     if has_rows or (rows and not FLAT_LIST.fullmatch(values_text)):
         return target, list(map(read_row, rows))
-    values = read_value(values_text, receivers if rows else ())
+    if rows:
+        return target, read_flat_list(rows, receivers)
+    values = read_value(values_text)
     return target, values_text if isinstance(values, dict | set | tuple) else values
 
 
@@ -94,10 +98,11 @@ def parse_sweeps(flag: str, texts: Sequence[str], find: FindReceivers) -> dict[s
     names = Counter(name for target, _ in sweeps for name in set(split(target)))
     if repeated := [name for name, n in names.items() if n > 1]:
         raise BadParameter(f"{flag} is given twice for {repeated[0]}: put all values into one list")
-    return {target: _expand_range(values) for target, values in sweeps}
+    return {target: _expand_range(values, find(target)) for target, values in sweeps}
 
 
-def _expand_range(values: Any) -> Any:
+def _expand_range(values: Any, receivers: Sequence[Receiver]) -> Any:
     if isinstance(values, str) and (ends := re.fullmatch(r"(-?\d{1,18})\.\.(-?\d{1,18})", values.strip())):
-        return range(int(ends[1]), int(ends[2]) + 1)
+        numbers = range(int(ends[1]), int(ends[2]) + 1)
+        return list(map(str, numbers[: MAX_CELLS + 1])) if arrives_as_typed(0, receivers) else numbers
     return values

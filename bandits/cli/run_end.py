@@ -9,13 +9,12 @@ from typing import Any
 
 import typer
 
-from ..analysis.results.caveats import list_caveats, list_outdated_figures, read_warnings
+from ..analysis.results.caveats import list_caveats, list_left_out, list_outdated_figures, read_warnings
 from ..errors import NotLogged
 from ..io.store.run_folder import RunFolder
 from ..runs import Run
 from ..runs.result_files import expand_paths
 from ..shell import shell_quote
-from ..simulation.cell import LeftOut, format_skipped_pairs
 from ..text.tables import print_parts
 from ..text.terminal import print_json, print_remarks, remark, say
 from .options import Display
@@ -23,8 +22,7 @@ from .options import Display
 
 def print_left_out(finished: Run) -> None:
     """Explain why requested agents are missing from the table. Call this if no progress display has done so."""
-    skipped_pairs = RunFolder.open(finished.place).read_record().left_out
-    print_remarks(format_skipped_pairs([LeftOut(**pair) for pair in skipped_pairs]))
+    print_remarks(list_left_out(RunFolder.open(finished.place)))
 
 
 def conclude_run(
@@ -54,6 +52,8 @@ def conclude_run(
         remedy = f"the command that began the run, with --out {shell_quote(finished.place)}"
     remedy = remedy or f"bandits resume {shell_quote(finished.place)}{sequential_flag}"
 
+    if display.quiet:
+        print_left_out(finished)
     if finished.lost is not None:
         remark(f"error: {finished.lost}; finished parts are kept. Continue with: {remedy}")
     elif finished.interrupted:

@@ -6,12 +6,21 @@ from pathlib import Path
 
 import pytest
 
-from bandits import Experiment, agent, environment, register_agent, register_environment, simulate
+from bandits import (
+    Experiment,
+    NeuralExperiment,
+    agent,
+    environment,
+    register_agent,
+    register_environment,
+    register_trial,
+    simulate,
+    trial,
+)
 from bandits.cli.agent_names import choose_agents
 from bandits.cli.experiments import apply_changes, declare_from_options, find_experiment
 from bandits.cli.options import Changes
 from bandits.errors import BadParameter
-from bandits.registry import lookup
 from bandits.runs.held_out import Tuning
 from bandits.scheduler.settings import Settings
 
@@ -39,35 +48,44 @@ def test_registered_name_means_that_agent_and_another_word_selects_by_value():
     assert choose_agents(study, ["random"]).agents == study.agents[1:]
 
 
-@pytest.mark.parametrize("value", [agent("ucb1", c=0.1), int])
-def test_dict_of_agents_is_refused_but_other_dicts_play_their_keys(value):
+@pytest.mark.parametrize("value", [agent("ucb1", c=0.1), int, {"c": 0.1}, {"mistyped": 0.1}, 0.1])
+def test_dict_of_agents_or_of_swept_values_is_refused(value):
     with pytest.raises(BadParameter, match=r"\.named\(title\)"):
         STUDY.replace(agents={"ucb1": value})
-    assert STUDY.replace(agents={"ucb1": "tab:red"}).agents == (agent("ucb1"),)
+    with pytest.raises(BadParameter, match="give a list of values"):
+        STUDY.sweep("ucb1.c", {1: value})
 
 
-@pytest.mark.parametrize("value", [agent("ucb1"), {}, {"color": "red"}, lookup("agent", "ucb1").user_class])
-def test_dict_plays_if_its_values_add_nothing_to_its_keys(value):
-    assert STUDY.replace(agents={"ucb1": value}).agents == (agent("ucb1"),)
-
-
-def test_dict_of_parameters_or_styles_plays_its_keys_with_a_warning():
-    with pytest.warns(UserWarning, match="only the keys play"):
-        assert STUDY.replace(agents={"ucb1": {"c": "red"}}).agents == (agent("ucb1"),)
-
-
-def test_merging_names_the_lost_title():
+def test_merging_of_titled_agents_is_refused():
     titled = STUDY.replace(agents=[agent("ucb1", c=4).named("Bold"), agent("ucb1", c=0.5).named("Careful")])
 
-    with pytest.warns(UserWarning, match="Careful is left out"):
-        assert list_labels(titled.override("ucb1.c", 3).agents) == ["Bold(c=3)"]
+    with pytest.raises(BadParameter, match="Bold and Careful would become one agent"):
+        titled.override("ucb1.c", 3)
 
 
-def test_merging_names_an_added_agent():
-    with pytest.warns(UserWarning, match=r"ucb1\(c=9\) is left out"):
+def test_trials_keep_their_titles_and_the_small_version_keeps_an_override():
+    @register_trial("fit")
+    class Fit:
+        def __init__(self, *, rate=0.1, steps=100):
+            pass
+
+        def run(self, batch):
+            pass
+
+    trials = [trial("fit", rate=1).named("fast"), trial("fit").named("slow")]
+    study = NeuralExperiment(name="fits", trials=trials, replications=2, smoke={"trials": [trial("fit", steps=2)]})
+
+    assert study.replace(trials=trials[:1]).override("*.rate", 3).smoked().trials[0].given == {"steps": 2, "rate": 3}
+    with pytest.raises(BadParameter, match="would become one trial"):
+        study.override("fit.rate", 3)
+
+
+def test_merging_of_an_added_agent_is_refused():
+    with pytest.raises(BadParameter, match=r"ucb1\(c=9\) would become one"):
         change(agents=["+ucb1(c=9)"], sweep=["ucb1.c=[1,2]"])
-    with pytest.warns(UserWarning, match=r"ucb1\(c=9\) is left out"):
-        options = Changes(environment=[COINS.label], agents=["ucb1,ucb1(c=9)"], horizon=9, set_=["ucb1.c=1"])
+
+    options = Changes(environment=[COINS.label], agents=["ucb1,ucb1(c=9)"], horizon=9, set_=["ucb1.c=1"])
+    with pytest.raises(BadParameter, match=r"ucb1\(c=9\) would become one"):
         apply_changes(*declare_from_options(options), Settings())
 
 
@@ -77,30 +95,30 @@ def test_new_values_replace_a_sweep_without_a_warning():
     assert list_labels(change(swept, set_=["ucb1.c=3"]).agents) == ["UCB(c=3)"]
 
 
-def test_agent_in_no_row_of_a_joint_sweep_gets_a_warning():
+def test_agent_in_no_row_of_a_joint_sweep_is_refused():
     joint = STUDY.sweep("bernoulli.delay,ucb1.c", [(1, 2), (3, 8)])
 
     assert len(choose_agents(joint, ["ucb1(c=2)"]).cells()) == 1
-    with pytest.warns(UserWarning, match=r"ucb1\(c=0.1\) plays nowhere"):
+    with pytest.raises(BadParameter, match=r"ucb1\(c=0.1\) plays nowhere"):
         choose_agents(joint, ["+ucb1(c=0.1)"]).cells()
 
 
-def test_every_beside_checkpoints_gets_a_warning_unless_it_is_given_later():
+def test_every_beside_checkpoints_is_refused_unless_it_is_given_later():
     listed = STUDY.replace(checkpoints=[7, 13])
 
     assert change(listed, every=20).cells()[0].checkpoints == (20, 40)
     assert listed.replace(every=20).replace(seed=1).cells()[0].checkpoints == (20, 40)
     assert change(listed, every=10, horizon=30).cells()[0].checkpoints == (10, 20, 30)
     assert listed.replace(every=20).replace(every=None).recorded_rounds == (7, 13, 40)
-    with pytest.warns(UserWarning, match="every=20 replaces the checkpoints"):
+    with pytest.raises(BadParameter, match="every=20 would replace the checkpoints"):
         STUDY.shortened(checkpoints=[7, 13], every=20).cells()
 
 
-def test_study_file_with_every_and_checkpoints_gets_a_warning(tmp_path):
+def test_study_file_with_every_and_checkpoints_is_refused(tmp_path):
     fields = f'horizon = 40\ncheckpoints = [7]\nevery = 20\nagents = ["ucb1"]\nenvironments = ["{COINS.label}"]'
     (file := tmp_path / "study.toml").write_text(fields)
 
-    with pytest.warns(UserWarning, match="every=20 replaces the checkpoints"):
+    with pytest.raises(BadParameter, match="every=20 would replace the checkpoints"):
         change(find_experiment(str(file)), horizon=30).cells()
 
 
@@ -108,19 +126,22 @@ def test_trace_of_fewer_rounds_gets_a_warning_only_if_the_study_has_the_checkpoi
     assert len(change(trace=True, checkpoints=5).recorded_rounds) == 5
     with pytest.warns(UserWarning, match="--trace records only the 3 checkpoints"):
         change(STUDY.replace(checkpoints=[7, 13]), trace=True)
+    with pytest.warns(UserWarning, match="the trace has every round"):
+        change(trace=True, checkpoints=200, horizon=300)
 
 
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"delay": "2", "set_": ["bernoulli.delay=20"]}, "--delay replaces the delay of .*delay=20"),
-        ({"missing": 0.1, "environment": ["gaussian(means=[0,1],missing=0.5)"]}, "--missing replaces"),
-        ({"trace": True, "checkpoints": 200, "horizon": 300}, "the trace has every round"),
+        ({"delay": "2", "set_": ["bernoulli.delay=20"]}, "--delay would replace the delay of .*delay=20"),
+        ({"missing": 0.1, "environment": ["gaussian(means=[0,1],missing=0.5)"]}, "--missing would replace"),
+        ({"set_": ["ucb1.c=1", "ucb1.c=2"]}, "--set ucb1.c=1 would be replaced by ucb1.c=2"),
+        ({"set_": ["ucb1.c=1"], "sweep": ["bernoulli.delay,ucb1.c=[1,2]"]}, "--set ucb1.c=1 would be replaced"),
         ({"agents": ["moss,ucb1(c=1,c=2)"]}, "ucb1 is given c twice"),
     ],
 )
-def test_option_that_another_replaces_gets_a_warning(options, message):
-    with pytest.warns(UserWarning, match=message):
+def test_value_that_is_given_twice_is_refused(options, message):
+    with pytest.raises(BadParameter, match=message):
         change(**options)
 
 
@@ -129,8 +150,9 @@ def test_delay_option_replaces_the_delay_of_a_study_without_a_warning():
 
 
 def test_text_false_does_not_shuffle_except_in_a_stored_run():
-    with pytest.warns(UserWarning, match="shuffle_arms is the text 'false'"):
-        assert STUDY.replace(shuffle_arms="false").shuffle_arms is False
+    assert STUDY.replace(shuffle_arms="false").shuffle_arms is False
+    with pytest.raises(BadParameter, match="shuffle_arms must be True or False"):
+        STUDY.replace(shuffle_arms="never")
     assert Experiment.from_json(STUDY.as_json() | {"shuffle_arms": "false"}).shuffle_arms is True
 
 
@@ -160,7 +182,7 @@ def test_parameter_goes_to_the_namesake_that_has_it():
 
     joint = study.sweep("paper.c,paper.gap", [(1, 2), (1, 3)])
     assert [cell.label for cell in joint.cells()] == ["paper(c=1) on paper(gap=2)", "paper(c=1) on paper(gap=3)"]
-    with pytest.warns(UserWarning, match="paper.sigma changes both"):
+    with pytest.raises(BadParameter, match="sigma names both"):
         study.override("paper.sigma", 2)
 
 
@@ -176,11 +198,28 @@ def test_small_version_ignores_a_value_that_does_not_suit_its_agent():
     assert list_labels(study.sweep("gossip.learner.c", [1, 2]).smoked().agents) == ["gossip(learner=uniform)"]
 
 
-def test_small_version_keeps_its_environments():
+def test_small_environment_keeps_overrides_and_the_sweeps_of_parameters_that_it_leaves_open():
     full, small = (environment("collaborative", n_learners=n, n_bandits=2, n_arms=n + 2) for n in (16, 4))
     study = STUDY.replace(environments=[full], smoke={"environments": [small]})
 
     assert study.sweep("collaborative.n_bandits", [2, 8]).smoked().environments == (small,)
+    assert study.override("collaborative.n_learners", 20).smoked().environments == (small,)
+    assert study.override("collaborative.n_bandits", 1).smoked().environments == (small.with_parameters(n_bandits=1),)
+    assert [spec.given["loss"] for spec in study.sweep("collaborative.loss", [0.1, 0.2]).smoked().environments] == [
+        0.1,
+        0.2,
+    ]
+
+
+def test_left_out_agent_is_named_by_a_quiet_run_by_show_and_by_the_report(bandits):
+    Path("study.toml").write_text(
+        'horizon = 9\nagents = ["ucb1", "linucb"]\nenvironments = ["bernoulli(means=[0, 1])"]'
+    )
+
+    played = bandits("run", "study.toml", "--backend", "serial", "--out", "run", "--quiet", "--report")
+
+    for text in (played.err, bandits("show", "run").out, Path("run/report.html").read_text(encoding="utf-8")):
+        assert "left out on bernoulli(means=[0, 1]): linucb. Reason: " in " ".join(text.split())
 
 
 def test_tuning_on_other_instances_loses_no_title():

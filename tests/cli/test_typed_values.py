@@ -30,6 +30,7 @@ from bandits import (
 from bandits.cli.agent_names import choose_trials, read_agents
 from bandits.cli.assignments import list_receivers, parse_assignment, parse_sweeps, parse_values
 from bandits.cli.search_space import parse_search_space
+from bandits.errors import BadParameter
 from bandits.neural.methods.peft.tuners import Tuner, register_tuner
 from bandits.registry import lookup
 from bandits.simulation.declaring.literals import read_value
@@ -232,7 +233,16 @@ def test_word_or_formula_stays_a_text(text):
         ("word", "(64,64)", "(64,64)"),
         ("word", "[[a]]", "[[a]]"),
         ("word", "'slow'", "slow"),
-        ("word", "false", False),
+        ("word", "false", "false"),
+        ("word", "3.10", "3.10"),
+        ("word", "[1, 2]", "[1, 2]"),
+        ("words", '[3.10, "a", true]', ["3.10", "a", "true"]),
+        ("label", "null", None),
+        ("flag", "no", False),
+        ("flag", "FALSE", False),
+        ("flag", "On", True),
+        ("norm", "no", "no"),
+        ("absent", "['1','b,c']", ["1", "b,c"]),
         ("label", "None", None),
         ("label", ".5", ".5"),
         ("words", "[None,inf,'3']", ["None", "inf", "3"]),
@@ -259,10 +269,9 @@ def test_receiver_decides_whether_a_literal_stays_a_text(name, text, expected):
     [
         (Receiver("greedy", default="False"), "True"),
         (Receiver("hidden", default="(64,64)"), "(8,8)"),
-        (Receiver("label", str | None, None, is_checked=True), "True"),
     ],
 )
-def test_literal_stays_a_text_for_a_receiver_that_parses_it_or_would_refuse_it(receiver, text):
+def test_literal_stays_a_text_for_a_receiver_that_parses_it(receiver, text):
     assert read_value(text, [receiver]) == text
 
 
@@ -277,16 +286,30 @@ def test_receiver_is_found_in_a_call_and_inside_another_agent():
     assert read_spec("agent", "annotated(norm=inf, start=inf)").given == {"norm": "inf", "start": math.inf}
 
 
+def test_text_parameter_gets_the_typed_text_by_all_ways():
+    study = Experiment(name="study", environments=[COINS], agents=["annotated"], horizon=5, replications=1)
+    find = partial(list_receivers, study)
+    nested = read_spec("agent", "each_observation(learner=annotated(word=3.10, start=3.10))")
+
+    assert nested.given["learner"].given == {"word": "3.10", "start": 3.1}
+    assert read_spec("agent", "annotated(words=[1e3, True], flag=no)").given == {
+        "words": ["1e3", "True"],
+        "flag": False,
+    }
+    assert parse_sweeps("--sweep", ["annotated.word=[3.1,3.10]"], find) == {"annotated.word": ["3.1", "3.10"]}
+    assert parse_sweeps("--sweep", ["annotated.word=2023..2024"], find) == {"annotated.word": ["2023", "2024"]}
+
+
 def test_each_column_of_a_joint_sweep_has_its_own_receiver():
     _, rows = parse_values("word,flag=[(False,False),[None,None]]", partial(find_receivers, Annotated))
 
     assert rows == [["False", False], ["None", None]]
 
 
-@pytest.mark.parametrize("text", ["no", "FALSE", "1/3", "0,5", "np.inf", "false,n=2"])
-def test_text_that_looks_like_a_value_gets_a_warning(text):
-    with pytest.warns(UserWarning, match="flag gets the text"):
-        assert read_value(text, find_receivers(Annotated, "flag")) == text
+@pytest.mark.parametrize("text", ["none", "1/3", "0,5", "np.inf", "false,n=2"])
+def test_text_that_looks_like_a_value_is_refused_for_a_flag_or_a_number(text):
+    with pytest.raises(BadParameter, match="flag would get the text"):
+        read_value(text, find_receivers(Annotated, "flag"))
     assert read_value(text, find_receivers(Annotated, "norm")) == text
 
 
@@ -300,7 +323,9 @@ def test_text_that_looks_like_a_value_gets_a_warning(text):
         (["--agents", "ucb1", "moss"], 2, "--agents ucb1,moss"),
         (["quickstart", "--agents", "ucb1", "moss"], 2, "after --agents by commas"),
         (["--seed", "42,123,456"], 0, "is the one seed 42123456"),
-        (["--agents", "player(x=off)"], 0, "x gets the text 'off'"),
+        (["--agents", "player(x=off)"], 2, "x would get the text 'off'"),
+        (["--set", "player.x=1", "bernoulli.delay=2"], 2, "--set or --sweep before each"),
+        (["--sweep", "T=[5,10]"], 2, "use --horizon"),
     ],
 )
 @pytest.mark.filterwarnings("default::UserWarning")
@@ -337,10 +362,10 @@ def test_stored_integer_stays_an_integer():
 def test_unknown_annotation_of_a_trial_does_not_switch_off_the_others():
     @register_trial("typed")
     class Typed(Fit):
-        def __init__(self, *, start: float = 0.5, dtype: torch.dtype = None):  # noqa: F821 - it cannot be evaluated
-            self.start = start
+        def __init__(self, *, start: float = 0.5, steps: int = 3, dtype: torch.dtype = None):  # noqa: F821 - it cannot be evaluated
+            self.values = (start, steps)
 
-    assert repr(trial("typed", start=1).build().start) == "1.0"
+    assert repr(trial("typed", start=1, steps=1e2).build().values) == "(1.0, 100)"
 
 
 def test_stored_infinity_is_a_number_only_for_an_option_of_type_float():

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from ...io.store.run_folder import RunFolder
 from ...registry import Kind, find
 from ...text.html import Html, html, join_html
-from ..results.caveats import list_caveats
+from ..results.caveats import list_caveats, list_left_out
 from ..results.cells import CellInfo
 from ..results.log import Log
 from .document import as_list, fold, section
@@ -42,6 +42,12 @@ def describe_runs(folders: Sequence[RunFolder]) -> list[Html]:
     if lines:
         return [section("Notes on this run", as_list(lines))]
     return []
+
+
+def render_left_out(folders: Sequence[RunFolder]) -> list[Html]:
+    """Return the section on the agents and trials that were left out; usually empty."""
+    lines = dict.fromkeys(line for folder in folders for line in list_left_out(folder))
+    return [section("Left out", as_list(list(lines)))] if lines else []
 
 
 def describe_environment(cell: CellInfo) -> Html:

@@ -9,15 +9,14 @@ from contextlib import suppress
 from itertools import accumulate
 from typing import Any
 
-from ...errors import warn_at_caller
 from ...text.labels import split
-from .receivers import Receiver
+from .receivers import Receiver, arrives_as_typed
 from .values import MAX_DEPTH, parse, read_literal, read_word
 
 _STRING_OR_LETTER = re.compile(r"""(?<!\w)(?:'[^']*+'|"(?:[^"\\]|\\.)*+")|.""", re.DOTALL)
 # The literals other than lists and quoted texts. Names and dates, such as 007, 0x1f and 2024_01_15, are no literals.
 _LITERAL = re.compile(r"[({].*[)}]|True|False|None|[+-]?(0|[1-9]\d*|[1-9]\d{0,2}(_\d{3})+)?(\.\d*)?([eE][+-]?\d+)?")
-FLAT_LIST = re.compile(r'\[[^["]*\]')  # a list of words, which is a list for every receiver
+FLAT_LIST = re.compile(r'\[[^["]*\]')  # a list of words
 
 
 def read_value(text: str, receivers: Sequence[Receiver] = (), depth: int = 0) -> Any:
@@ -29,15 +28,24 @@ def read_value(text: str, receivers: Sequence[Receiver] = (), depth: int = 0) ->
         >>> read_value("None", [Receiver("norm", str)])
         'None'
     """
-    with suppress(ValueError, RecursionError):
+    try:
         value = json.loads(text)
-        if depth == 0 and isinstance(value, str) and FLAT_LIST.fullmatch(value):  # no shell has removed the quotes
-            return read_value(value, receivers)
-        return value
+    except (ValueError, RecursionError):
+        return _read_other_syntax(text, receivers, depth)
 
-    items = split_list(text, receivers) if depth <= MAX_DEPTH else []
+    if arrives_as_typed(value, receivers):
+        return text
+    if isinstance(value, list) and value and arrives_as_typed(0, receivers) and depth <= MAX_DEPTH:
+        return [read_value(item, receivers, depth + 1) for item in split_list(text)]
+    is_quoted_list = isinstance(value, str) and FLAT_LIST.fullmatch(value)  # no shell has removed the quotes
+    return read_value(value, receivers) if depth == 0 and is_quoted_list else value
+
+
+def _read_other_syntax(text: str, receivers: Sequence[Receiver], depth: int) -> Any:
+    """Read a value that is no JSON."""
+    items = split_list(text, receivers) if depth <= MAX_DEPTH and not arrives_as_typed([], receivers) else []
     if items and depth == 0 and FLAT_LIST.fullmatch(text):
-        return [_read_flat_item(item, receivers) for item in items]
+        return read_flat_list(items, receivers)
     if items and not any(receiver.keeps_text([]) for receiver in receivers):
         return [read_value(item, receivers, depth + 1) for item in items]
     if re.fullmatch("'[^']*'", text):  # without escapes, as in TOML, for the paths of Windows
@@ -45,21 +53,25 @@ def read_value(text: str, receivers: Sequence[Receiver] = (), depth: int = 0) ->
 
     if _LITERAL.fullmatch(text):
         with suppress(SyntaxError, TypeError, ValueError):
-            value = read_literal(parse(text), receivers)
+            value = read_literal(parse(text), receivers, text)
             if not isinstance(value, str) and not any(receiver.keeps_text(value) for receiver in receivers):
                 return value
     return read_word(text, receivers)
 
 
-def _read_flat_item(text: str, receivers: Sequence[Receiver]) -> Any:
-    """Read an item of a flat list. There, ``'0.5'`` is a number: scripts print the lists of their arguments so."""
-    value = read_value(text, receivers, 1)
-    if text[:1] == "'" and not any(receiver.takes_only_texts for receiver in receivers):
+def read_flat_list(items: Sequence[str], receivers: Sequence[Receiver]) -> list[Any]:
+    """Read the items of a flat list. ``'0.5'`` may be a number: scripts print the lists of their arguments so."""
+    values = [read_value(item, receivers, 1) for item in items]
+    unquoted = {}
+    for i, item in enumerate(items):
         with suppress(ValueError, RecursionError):
-            value = json.loads(value)
-            if any(receiver.takes_texts for receiver in receivers):
-                warn_at_caller(f"{receivers[0].name} gets {text} without its quotes: for a text, use double quotes")
-    return value
+            unquoted[i] = json.loads(values[i]) if item[:1] == "'" else values[i]
+
+    takes_numbers = any(receiver.takes_numbers for receiver in receivers)
+    takes_texts = any(receiver.takes_texts for receiver in receivers)
+    if takes_numbers or (len(unquoted) == len(items) and not takes_texts):
+        return [unquoted.get(i, value) for i, value in enumerate(values)]
+    return values
 
 
 def split_list(text: str, receivers: Sequence[Receiver] = (), brackets: str = "[]") -> list[str]:
@@ -72,4 +84,5 @@ def split_list(text: str, receivers: Sequence[Receiver] = (), brackets: str = "[
     if tokens[:1] + tokens[-1:] != list(brackets) or not all(depths):
         return []
     items = split(tokens[1:-1])
-    return items if items[-1] or any(receiver.takes_texts for receiver in receivers) else items[:-1]
+    ends_with_text = len(items) > 1 and any(receiver.takes_texts for receiver in receivers)
+    return items if items[-1] or ends_with_text else items[:-1]

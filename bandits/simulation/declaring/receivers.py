@@ -9,10 +9,12 @@ import re
 import sys
 import typing
 import warnings
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any, Literal, NamedTuple
 
+from ...interfaces import SupportsResolve, supports
 from ...registry import Entry
 from .classes import read_type_hints
 from .hints import split_union
@@ -21,6 +23,8 @@ from .hints import split_union
 _LIKE_A_VALUE = re.compile(
     r"(true|false|yes|no|on|off|none|null|nan|[+-]?inf|(np|math)\.\w+|sqrt\(.*|[\W\d]*\d[\W\d_e]*)([,; ].*)?", re.I
 )
+_SCALARS = (bool, int, float)
+_COLLECTIONS = (list, tuple, set, dict)
 
 
 class Receiver(NamedTuple):
@@ -31,17 +35,34 @@ class Receiver(NamedTuple):
         hint: The evaluated annotation; `Any` if there is none, or if it cannot be evaluated.
         default: The default; `inspect.Parameter.empty` if there is none.
         is_checked: Whether the engine refuses a value that does not fit the annotation.
+        verbatim: The types of the values that arrive as the typed text, because the annotation is ``str``.
     """
 
     name: str
     hint: Any = Any
     default: Any = inspect.Parameter.empty
     is_checked: bool = False
+    verbatim: tuple[type, ...] = ()
 
     @property
     def takes_texts(self) -> bool:
         """Whether the annotation or the default shows that a text is welcome."""
         return str in _list_item_types(self.hint) | self._default_types
+
+    @property
+    def takes_numbers(self) -> bool:
+        """Whether the annotation or the default shows that a number or a truth value is welcome."""
+        return not (_list_item_types(self.hint) | self._default_types).isdisjoint(_SCALARS)
+
+    @property
+    def is_flag(self) -> bool:
+        """Whether the annotation or the default is a truth value, and neither is a text."""
+        return bool in _list_item_types(self.hint) | self._default_types and not self.takes_texts
+
+    @property
+    def takes_calls(self) -> bool:
+        """Whether the annotation names a class with ``with_parameters``: the text is an agent or an environment."""
+        return any(hasattr(member, "with_parameters") for member in _list_item_types(self.hint))
 
     @property
     def _default_types(self) -> set[type]:
@@ -63,7 +84,7 @@ class Receiver(NamedTuple):
     def keeps_text(self, value: object) -> bool:
         """Return whether a literal of Python that is no JSON, and has this value, stays the text that was typed."""
         types = _list_item_types(self.hint)
-        if self._parses_texts or (isinstance(value, bool) and self.is_checked and self.takes_only_texts):
+        if self._parses_texts or isinstance(value, self.verbatim):
             return True
         if value is None or isinstance(value, bool):
             return types == {str} and self.default is not None
@@ -77,21 +98,36 @@ class Receiver(NamedTuple):
 
     def mistakes_text(self, text: str) -> bool:
         """Return whether a flag or a number would get a text such as "no" or "1/3", and the engine would not object."""
-        takes_numbers = bool({bool, int, float} & (_list_item_types(self.hint) | self._default_types))
-        return takes_numbers and not (self.takes_texts or self.is_checked) and bool(_LIKE_A_VALUE.fullmatch(text))
+        return self.takes_numbers and not (self.takes_texts or self.is_checked) and bool(_LIKE_A_VALUE.fullmatch(text))
 
 
 def find_receivers(target: Any, name: str) -> list[Receiver]:
     """Return the parameter of a registry entry, class or function in a list; an empty list if there is none."""
     is_checked = False
+    converts_values = False  # a built-in class, or a method `resolve`, may make a text of a list
     if isinstance(target, Entry):
+        converts_values = target.built_in or supports(target.target, SupportsResolve)
         is_checked = name in read_type_hints(target.target)
         target = target.user_class
     try:
         parameter = inspect.signature(target).parameters[name]
     except (KeyError, TypeError, ValueError):
         return []
-    return [Receiver(name, _evaluate_annotation(parameter.annotation, target), parameter.default, is_checked)]
+
+    receiver = Receiver(name, _evaluate_annotation(parameter.annotation, target), parameter.default, is_checked)
+    if not receiver.takes_only_texts:
+        return [receiver]
+    verbatim: tuple[type, ...] = _SCALARS
+    if set(split_union(receiver.hint)) <= {str, type(None)} and not converts_values:
+        verbatim += _COLLECTIONS
+    if receiver.keeps_text(None):
+        verbatim += (type(None),)
+    return [receiver._replace(verbatim=verbatim)]
+
+
+def arrives_as_typed(value: object, receivers: Sequence[Receiver]) -> bool:
+    """Return whether the receivers, of which there is at least one, all get the typed text in place of this value."""
+    return bool(receivers) and all(isinstance(value, receiver.verbatim) for receiver in receivers)
 
 
 def _evaluate_annotation(annotation: Any, target: Any) -> Any:
