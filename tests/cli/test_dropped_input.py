@@ -238,7 +238,7 @@ def test_specification_selects_only_its_own_cells():
     assert len(log.select(agents[1], [COINS]).cells) == 1
     with pytest.raises(BadParameter, match="no agent of this run"):
         log.select([agent("ucb1", c=7)])
-    with pytest.warns(UserWarning, match="bound is the text 'none'"):
+    with pytest.raises(BadParameter, match="bound must be True, False or"):
         log.plot(bound="none")
 
 

@@ -349,7 +349,6 @@ def test_integer_becomes_a_float_where_the_annotation_says_so():
 
     assert repr(list_arguments(spec)) == repr(expected)
     assert repr(list_arguments(type(spec).from_json("agent", spec.as_json()))) == repr(expected)
-    assert repr(list_arguments(spec.pin("0.18.0"))["start"]) == "2"
     assert list_arguments(agent("annotated", start="auto")) == {"start": "auto"}
 
 

@@ -34,14 +34,14 @@ def test_agent_that_cannot_play_is_left_out_with_a_warning():
     assert [cell.agent for cell in log.cells] == ["isolated_ucb"]
 
 
-@pytest.mark.parametrize(
-    ("unused_agent", "message"),
-    [(agent("linucb"), "left out"), (agent("ucb1").in_group("mistyped"), "plays nowhere")],
-    ids=["unsupported", "in another group"],
-)
-def test_warning_about_the_plan_points_at_the_call_of_simulate(unused_agent, message):
-    with pytest.warns(UserWarning, match=message) as caught:
-        simulate(COINS.in_group("coins"), [unused_agent, agent("uniform")], horizon=5)
+def test_agent_in_a_group_without_environments_is_refused():
+    with pytest.raises(BadParameter, match="ucb1 plays nowhere"):
+        simulate(COINS.in_group("coins"), [agent("ucb1").in_group("mistyped"), agent("uniform")], horizon=5)
+
+
+def test_warning_about_the_plan_points_at_the_call_of_simulate():
+    with pytest.warns(UserWarning, match="left out") as caught:
+        simulate(COINS, [agent("linucb"), agent("uniform")], horizon=5)
 
     assert [warning.filename for warning in caught] == [__file__]
 
