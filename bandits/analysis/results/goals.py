@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from ...errors import RunFolderError, warn_at_caller
+from ...errors import BadParameter, RunFolderError
 from ...simulation.declaring.goals import DeclaredGoal, check_goal, resolve_goals
 from .cells import CellInfo
 
@@ -19,21 +19,21 @@ class Criterion:
 
     @property
     def sign(self) -> float:
-        """The factor that turns the metric into a cost. A metric of unknown direction counts as a cost."""
+        """The factor that turns the metric into a cost. Tables list a metric of unknown direction in rising order."""
         return -1.0 if self.goal == "max" else 1.0
 
     def explain_unknown_goal(self) -> list[str]:
         """Return a line if the direction is unknown."""
         line = (
-            f"The direction of {self.metric} is not stated, so less is taken to be better. "
-            f"State it in the Experiment or in simulate: goal={{'{self.metric}': 'max'}}, or 'min'."
+            f"The direction of {self.metric} is not stated, so no agent is the best by it. State the direction in the "
+            f"Experiment or in simulate: goal={{'{self.metric}': 'max'}}, or 'min'."
         )
         return [] if self.goal else [line]
 
-    def warn_of_unknown_goal(self) -> None:
-        """Warn if a winner is chosen by a metric of unknown direction."""
+    def require_goal(self) -> None:
+        """Refuse to choose a winner by a metric of unknown direction."""
         for line in self.explain_unknown_goal():
-            warn_at_caller(line)
+            raise BadParameter(line)
 
 
 def choose_criterion(
@@ -47,8 +47,8 @@ def choose_criterion(
     Args:
         cells: The cells that are ranked.
         asked: The column that the user has named.
-        of_answers: "samples" or "wrong", if all agents stop with an answer. Calls whose default is regret leave
-            this out, and warn: see `bandits.analysis.results.identification.choose_ranking`.
+        of_answers: "samples" or "wrong", if all agents stop with an answer: see
+            `bandits.analysis.results.identification.choose_ranking`.
     """
     leading_metrics = {cell.metric for cell in cells}
     if asked:

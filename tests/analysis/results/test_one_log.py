@@ -93,8 +93,8 @@ def test_tables_show_the_reward_where_regret_is_unknown(replayed):
     assert "20 replays of one log" in line
     assert not log.compare()["separated"].item()
     assert sorted(log.best()["chance_best_mean"]) == pytest.approx([log.compare()["p"].item() / 2, 0.9], abs=0.01)
-    with pytest.warns(UserWarning, match="direction of log_share"):
-        assert log.pareto("log_share")["reward"].notna().all()
+    with pytest.raises(ValueError, match="direction of log_share"):
+        log.pareto("log_share")
 
     regret_queries = (log.slope, lambda: log.summary(column="regret"), lambda: log.plot("ratio"))
     for query in regret_queries:
