@@ -7,7 +7,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from .calls import Caller, Outcome
+from ...io.store.search_tries import Outcome
+from .calls import Caller
 from .command import compare_unit
 from .folder import SearchFolder
 from .items import ITEM

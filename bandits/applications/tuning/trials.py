@@ -30,9 +30,8 @@ from ...scheduler.worker import IdleWorkers
 from ...simulation.specs import Spec, agent, are_equal_declarations, to_json_data
 from .loop import ask_and_tell, get_cost_sign
 from .objectives import Goals, check_goals, make_single_objective_error
-from .pins import drop_implied_pin
 from .replication_planner import Replication, ReplicationPlanner
-from .search_record import cover_categories
+from .search_record import cover_categories, drop_pins
 from .trial_search import proposes_trials, search_trials
 
 
@@ -248,8 +247,8 @@ def _start_or_resume(experiment: NeuralExperiment, out: str | Path | None, *run_
             raise
         # The number of replications depends on the budget, so the comparison ignores it.
         common_size: dict[str, Any] = {"replications": max(experiment.replications, stored.replications)}
-        declared = drop_implied_pin(to_json_data(experiment.as_json()), stored)
-        if not are_equal_declarations(declared | common_size, stored.declaration | common_size):
+        declared = drop_pins(to_json_data(experiment.as_json()))
+        if not are_equal_declarations(declared | common_size, drop_pins(stored.declaration) | common_size):
             raise
     return resume(out, *run_arguments, **common_size)
 

@@ -1,8 +1,7 @@
-"""Ranking of settings in a search, and resumption of search folders, also from earlier releases."""
+"""Ranking of settings in a search, and resumption of search folders."""
 
 from __future__ import annotations
 
-import json
 import math
 from collections import Counter
 from functools import partial
@@ -10,36 +9,19 @@ from functools import partial
 import numpy as np
 import pytest
 
-from bandits import agent, external_optimiser, load, search
+from bandits import external_optimiser, load, search
 from bandits.applications.tuning.command import Command
 from bandits.applications.tuning.ranges import parse_ranges
-from bandits.applications.tuning.ranking import rank_settings
 from bandits.errors import BadParameter, RunFolderError
 from bandits.io.store.run_folder import RunFolder
+from bandits.numerics.ranking import rank_settings
 
 RATES = {"a": 0.5, "b": 0.5, "c": 0.9, "d": 0.5, "e": 0.5}
 GRID = {"depth": (2, 8), "width": (4, 16)}
-OLD_TRIES = """\
-depth,width,value,seconds,error
-8,14,13.0,0.0,
-8,14,13.0,0.0,
-8,14,13.0,0.0,
-8,13,10.0,0.0,
-8,13,10.0,0.0,
-"""
 
 
 def score(prompt, seed):
     return float(np.random.default_rng(seed).random() < RATES[prompt])
-
-
-def copy_as_earlier_release(run, former, **changes):
-    """Copy a search into the two files of version 0.5.0."""
-    metadata = RunFolder.open(run).facts()["experiment"] | {"format": 2, "versions": {"bandits": "0.5.0"}}
-    former.mkdir()
-    (former / "search.json").write_text(json.dumps(metadata | changes))
-    (former / "tries.csv").write_bytes((run / "tries.csv").read_bytes())
-    return former
 
 
 def bowl(depth, width):
@@ -135,32 +117,18 @@ def test_values_stay_inside_a_narrow_interval():
     assert (len(values), min(values), max(values)) == (50, 0.9999991, 0.9999999)
 
 
-def test_csv_escapes_formulas_and_the_search_resumes(tmp_path):
-    options = {"settings": {"v": ["=1+1", "-O2", "-3", "a\nb"]}, "tries": 4, "by": "random_search", "out": tmp_path}
+def test_texts_are_stored_as_they_are_and_only_the_csv_is_escaped(tmp_path):
+    texts = ["=1+1", "'=1+1", "-O2", "a\nb", r"a\nb"]
+    options = {"settings": {"v": texts}, "tries": 5, "by": "random_search", "out": tmp_path}
 
-    first = search(lambda v: -1.0, **options)
+    first = search(lambda v: len(v), **options)
 
+    assert sorted((trial.parameters["v"], trial.replications) for trial in load(tmp_path).trials) == [
+        (text, 1) for text in sorted(texts)
+    ]
     lines = (tmp_path / "tries.csv").read_bytes().decode().split("\r\n")[1:-1]
-    assert {tuple(line.split(",")[:2]) for line in lines} == {(v, "-1.0") for v in ("'=1+1", "'-O2", "-3", r"a\nb")}
-    options["out"] = copy_as_earlier_release(tmp_path, tmp_path / "former")
-    assert search(lambda v: 1 / 0, **options).tries == first.tries
-
-
-def test_old_csv_resumes_despite_other_line_ends_and_a_truncated_line(tmp_path):
-    options = {"tries": 4, "by": "random_search"}
-    values = [attempt.value for attempt in search(bowl, GRID, out=tmp_path, **options).tries]
-    file = copy_as_earlier_release(tmp_path, tmp_path / "torn") / "tries.csv"
-    file.write_bytes(file.read_bytes().replace(b"\r\n", b"\n")[:-7])
-
-    for _ in range(2):
-        assert [attempt.value for attempt in search(bowl, GRID, out=file.parent, **options).tries] == values
-
-    assert load(file.parent).to_pandas().value.tolist() == values
-
-    file = copy_as_earlier_release(tmp_path, tmp_path / "damaged") / "tries.csv"
-    file.write_text("depth,width,value,seconds,error\n1,2\n")
-    with pytest.raises(RunFolderError, match="damaged at try 1"):
-        search(bowl, GRID, out=file.parent, **options)
+    assert {line.split(",")[0] for line in lines} == {"'=1+1", "'-O2", r"a\nb"}
+    assert search(lambda v: len(v), **options).tries == first.tries
 
 
 def test_folder_records_the_objective_and_the_optimiser_version(tmp_path):
@@ -173,61 +141,19 @@ def test_folder_records_the_objective_and_the_optimiser_version(tmp_path):
 
     assert RunFolder.open(tmp_path).facts()["versions"]["optuna"] == pytest.importorskip("optuna").__version__
 
-    options["out"] = copy_as_earlier_release(tmp_path, tmp_path / "former", versions={"optuna": "4.0.0"})
-    (options["out"] / "tries.csv").write_text("width,value,seconds,error\n99,1,1,\n")
-    with pytest.raises(RunFolderError, match=r"began with optuna 4\.0\.0"):
-        search(partial(bowl, depth=1), **options)
+    folder = RunFolder.open(tmp_path)
+    folder.write_facts(folder.facts() | {"versions": {"optuna": "4.0.0"}})
+    with pytest.raises(RunFolderError, match=r"began with: optuna 4\.0\.0"):
+        search(partial(bowl, depth=1), seed=1, **options)
 
 
-def test_folder_of_0_2_0_resumes_without_further_repetitions(tmp_path):
-    """The files are as version 0.2.0 wrote them, with five tries of two settings."""
-    metadata = {"settings": {"depth": "2 to 8", "width": "4 to 16"}, "by": "nelder_mead", "goal": "min"}
-    (tmp_path / "search.json").write_text(json.dumps(metadata | {"seed": 0, "at_once": 1}))
-    (tmp_path / "tries.csv").write_text(OLD_TRIES)
+def test_pin_is_checked_and_makes_no_other_search(tmp_path):
+    options = {"settings": GRID, "by": "random_search", "out": tmp_path}
+    first = search(bowl, tries=2, **options)
 
-    for tries in (9, 12):
-        result = search(bowl, GRID, tries=tries, by="nelder_mead", out=tmp_path)
-
-    labels = [attempt.label for attempt in result.tries]
-    assert len(set(labels)) == len(set(labels[:5])) + 7 < 12
-
-
-def test_search_that_followed_the_defaults_of_optuna_4_goes_on(tmp_path):
-    pytest.importorskip("optuna")
-    options = {"settings": {"depth": (2.0, 8.0), "width": (4.0, 16.0)}, "tries": 13, "out": tmp_path}
-    first = search(bowl, by=agent("tpe", multivariate=False, constant_liar=False), **options)
-    options["out"] = copy_as_earlier_release(tmp_path, tmp_path / "later", by="tpe")
-
-    with pytest.raises(RunFolderError, match="proposes different points"):
-        search(bowl, **options)
-
-    old_versions = {"bandits": "0.3.0", "optuna": "4.2.0"}
-    options["out"] = copy_as_earlier_release(tmp_path, tmp_path / "former", by="tpe", versions=old_versions)
-    assert search(bowl, **options).tries == first.tries
-
-
-def test_search_of_0_5_0_keeps_the_linear_scale_and_untyped_tpe(tmp_path, monkeypatch):
-    pytest.importorskip("optuna")
-
-    def search_labels(tries, out=None, scale=()):
-        space = {"lr": (3e-6, 3e-4, *scale), "kind": list("abc")}
-        return [attempt.label for attempt in search(lambda lr, kind: lr, space, tries=tries, out=out).tries]
-
-    with monkeypatch.context() as patch:
-        patch.setattr("bandits.agents.optimisers.tpe.TPE.begin_ranges", lambda self, ranges: None)
-        search_labels(5, tmp_path, ["linear"])
-        old_labels = search_labels(13, scale=["linear"])
-    former = copy_as_earlier_release(tmp_path, tmp_path / "former")
-
-    assert search_labels(8, former) == old_labels[:8]
-    assert search_labels(13, former) == old_labels != search_labels(13)
-
-
-def test_folder_of_an_earlier_release_warns_of_edited_code(tmp_path):
-    search(bowl, GRID, tries=1, by="random_search", out=tmp_path)
-    former = copy_as_earlier_release(tmp_path, tmp_path / "former", code={"bowl()": "another hash"})
-    with pytest.warns(UserWarning, match=r"bowl\(\) has changed"):
-        search(bowl, GRID, tries=2, by="random_search", out=former)
+    assert search(bowl, tries=3, release="0.19.0", **options).tries[:2] == first.tries
+    with pytest.raises(BadParameter, match=r"0\.5\.0"):
+        search(bowl, tries=4, release="0.5.0", **options)
 
 
 def test_asha_rejects_an_objective_without_steps(tmp_path):

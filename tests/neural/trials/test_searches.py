@@ -230,7 +230,7 @@ def test_finished_search_takes_a_larger_budget_and_no_other_change(search):
     assert longer["steps"] == count_steps_run()
     assert "can only be raised" in search(budget=4).err
     assert "another --sweep" in search(sweep="bowl.lr=0.001..1").err
-    assert "another experiment, --set, --release or --seed" in search("--seed", 1).err
+    assert "another experiment, --set or --seed" in search("--seed", 1).err
 
 
 def test_lists_and_intervals_mix_and_a_finite_space_is_tried_once(search):
