@@ -62,7 +62,8 @@ def abtest(
         days: How long the test has run, if the table has no dates.
         alpha: Significance level: the accepted probability that a winner is named though variants are equal.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
-        goal: Whether less or more of the outcome is better. None takes more, and asks where the name suggests less.
+        goal: Whether less or more of the outcome is better. None asks, unless the outcome's name says that more is
+            better, as ``conversions`` and ``revenue`` do.
         missing: Whether an empty outcome counts as 0, or its row is left out. None asks if the winner depends on the
             answer.
         cumulative: Whether rows are running totals. None asks if the totals keep rising.

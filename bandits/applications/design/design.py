@@ -16,7 +16,7 @@ from . import names
 from .columns import find_columns, list_unused_columns
 from .estimates import Sample
 from .layouts import convert_contingency_table, melt_variants, to_long_format
-from .measures import build_sample, find_goal, is_surely_a_gain, settle_missing
+from .measures import build_sample, find_goal, settle_missing
 from .questions import Goal, Reading
 from .rows import Rows, combine_levels, cross_tabulate, replace_frame
 from .strata import Period, find_period, find_strata, is_switchback
@@ -67,7 +67,7 @@ class Design:
         outcome = rows.columns[rows.outcome]
         parts = [
             f"variant '{variant}'",
-            f"outcome '{outcome}', {self._describe_direction()}",
+            f"outcome '{outcome}', {'less' if self.goal == 'min' else 'more'} is better",
             f"unit {self._describe_unit()}",
         ]
         if self.period:
@@ -77,13 +77,6 @@ class Design:
         if self.strata:
             parts.append(f"compared within {join_names([repr(name) for name in self.strata], 'and')}")
         return f"Design: {'; '.join(parts)}."
-
-    def _describe_direction(self) -> str:
-        if self.goal == "min":
-            return "less is better"
-        if self.rows.reading.goal is None and not is_surely_a_gain(self.rows):
-            return "more is taken to be better (else add --goal min)"
-        return "more is better"
 
     def _describe_unit(self) -> str:
         columns = self.rows.columns

@@ -14,8 +14,9 @@ from typing import Any
 
 from ...io.tables.columns import is_number
 from ...io.tables.table import Table
+from ...labels.matching import counts_rows
 from . import names
-from .columns import is_yes_no, variant_evidence
+from .columns import is_id, is_yes_no, variant_evidence
 from .names import guess_role, normalise_heading, split_name
 from .rows import replace_frame
 
@@ -78,7 +79,7 @@ def convert_contingency_table(table: Table) -> Table:
     positive_column: Any = names.find_positive_label(counts)
     by_heading = {normalise_heading(name): name for name in counts}
     for zero, one in (("0", "1"), ("false", "true")):  # as pandas.crosstab names its columns
-        if table.named and by_heading.keys() == {zero, one}:
+        if not counts_rows(frame.columns) and table.named and by_heading.keys() == {zero, one}:
             positive_column = by_heading[one]
     if positive_column is None:
         return table
@@ -95,7 +96,11 @@ def _find_variant_columns(table: Table) -> list[str]:
     frame = table.frame
     first = table.frame.columns[0]
     numbers = [name for name in frame.columns if is_number(frame[name])]
+    if counts_rows(frame.columns):  # the names that the reader or pandas gives to columns without a heading
+        return []
     if all(names.is_variant(name) for name in frame.columns) and len(numbers) == frame.shape[1]:
+        if any(is_id(table, name) for name in numbers):
+            return []
         return numbers
 
     numbers = [name for name in numbers if name != first]

@@ -21,8 +21,11 @@ FEW_ROWS = 20  # a table with at most this many rows may hold totals
 MANY_SUCCESSES = 5  # mean number of successes per row from which rows may be totals
 
 
-def find_goal(rows: Rows) -> Goal:
-    """Decide whether less or more is better. Assume more, but ask if the outcome's name or a placebo suggests less."""
+def find_goal(rows: Rows, *, is_reward: bool = False) -> Goal:
+    """Decide whether less or more is better, and ask unless the outcome's name says that more is better.
+
+    More of a log's reward is better by definition, so ``is_reward`` asks only if the name or a placebo suggests less.
+    """
     name = rows.columns[rows.outcome]
     reading = rows.reading
     if reading.goal is not None:
@@ -32,7 +35,8 @@ def find_goal(rows: Rows) -> Goal:
     positive_label = names.find_positive_label(column.dropna().unique()[:3]) or ""
     has_placebo = any(names.PLACEBO.search(normalise_heading(label)) for label in rows.column("variant").unique()[:100])
     suggests_less = names.LESS_IS_BETTER.search(normalise_heading(f"{name} {positive_label}")) or names.is_negated(name)
-    if suggests_less or (has_placebo and not names.names_a_gain(name)):
+    is_unknown = not is_reward and not _is_surely_a_gain(name, str(positive_label))
+    if suggests_less or is_unknown or (has_placebo and not names.names_a_gain(name)):
         ambiguity = f"cannot tell whether less or more of '{name}' is better"
         raise rows.question(ambiguity, replace(reading, goal="min"), replace(reading, goal="max"))
 
@@ -43,13 +47,11 @@ def find_goal(rows: Rows) -> Goal:
     return "max"
 
 
-def is_surely_a_gain(rows: Rows) -> bool:
+def _is_surely_a_gain(name: str, positive_label: str) -> bool:
     """Whether the outcome's name, and its positive label if any, leave no doubt that more is better."""
-    positive_label = names.find_positive_label(rows.column(rows.outcome).dropna().unique()[:3])
-    is_plain_yes = (
-        positive_label is None or str(positive_label).lower() in YES_NO or names.has_direction(str(positive_label))
-    )
-    return is_plain_yes and names.has_direction(rows.columns[rows.outcome])
+    if positive_label.lower() in ("", *YES_NO):
+        return names.has_direction(name)
+    return names.has_direction(positive_label)
 
 
 def settle_missing(rows: Rows) -> None:
@@ -64,7 +66,8 @@ def settle_missing(rows: Rows) -> None:
 
     if missing is None:
         has_zeros = (replace(rows, notes=[]).numbers(rows.outcome, empty_is_0=True)[~empty] == 0).any()
-        if not has_zeros and (names.has_direction(name) or is_yes_no(column)):
+        is_sum = names.has_direction(name) and names.MERITS.isdisjoint(normalise_heading(name).split())
+        if not has_zeros and (is_sum or is_yes_no(column)):
             return
         zero = replace(reading, missing="zero")
         drop = replace(reading, missing="drop")

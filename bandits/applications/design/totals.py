@@ -9,6 +9,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...io.tables.columns import is_number
+from ...io.tables.margins import summarises
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from . import names
 from .columns import holds_times, is_yes_no, time_readings
@@ -16,6 +17,7 @@ from .names import normalise_heading
 from .rows import Rows, cross_tabulate
 
 MIN_PERIODS = 3  # periods over which totals must rise to look like running totals
+MAX_STRAY_SHARE = 0.25  # visitors without a variant, relative to the second largest variant
 ROUND_NUMBER = 50  # visitor counts that are multiples of this may be equal by design
 
 
@@ -62,7 +64,7 @@ def keep_variants(rows: Rows) -> None:
     rows.keep(variant.notna(), "without a variant")
 
     labels = list(rows.column("variant").unique())
-    non_variants = [label for label in labels if names.NO_VARIANT.fullmatch(str(label).casefold())]
+    non_variants = [label for label in labels if _is_no_variant(rows, label)]
     if len(labels) - len(non_variants) >= 2:
         for label in non_variants:
             rows.keep(rows.column("variant") != label, f"of '{label}', which is no variant")
@@ -71,6 +73,22 @@ def keep_variants(rows: Rows) -> None:
         total = _find_total_rows(rows, rows.columns["variant"], np.zeros(len(rows.table), dtype=np.int64))
         if total is not None:
             rows.keep(~total, "with totals of all variants")
+
+
+def _is_no_variant(rows: Rows, label: object) -> bool:
+    """Whether a label is a tool's mark or a summary. A name that a variant may have, too, needs evidence in numbers."""
+    words = normalise_heading(label)
+    is_summary = rows.are_totals and words in ("average", "sum")
+    if not is_summary and not names.PERHAPS_NO_VARIANT.fullmatch(words):
+        return bool(names.NO_VARIANT.fullmatch(words))
+
+    roles = _list_additive_roles(rows) if rows.are_totals else []
+    columns = [rows.numbers(role, empty_is_0=True) for role in roles] or [np.ones(len(rows.table))]
+    sums = [np.bincount(rows.factorise(rows.columns["variant"]), column) for column in columns]
+    k = rows.column("variant").unique().tolist().index(label)
+    if is_summary:
+        return all(summarises(totals[k], np.delete(totals, k).tolist()) for totals in sums)
+    return bool(sums[0][k] < MAX_STRAY_SHARE * np.sort(sums[0])[-2:].min())
 
 
 def list_key_columns(rows: Rows) -> list[str]:

@@ -63,7 +63,7 @@ def log_design(table: Table, about: Mapping[str, Any], reading: Reading) -> Desi
     rows = build_labelled_rows(table, columns | logged, reading)
     refuse_several_tests(rows)
 
-    goal = find_goal(rows)
+    goal = find_goal(rows, is_reward=True)
     reward = table.numbers(columns["conversions"], "rewards")
     arm = rows.factorise(columns["variant"])
     ask_if_totals(rows, reward)

@@ -125,7 +125,7 @@ def test_version_numbers_are_read_as_text(tmp_path):
 
 def test_less_is_better_mirrors_the_verdict():
     less = abtest(make_table({"group": VARIANT, "bounced": CONVERTED}), goal="min")
-    more = abtest(make_table({"group": VARIANT, "ok": 1 - CONVERTED}))
+    more = abtest(make_table({"group": VARIANT, "ok": 1 - CONVERTED}), goal="max")
 
     assert less.winner == more.winner == "A"
     for name in ("lead", "lead_low", "lead_high", "p", "chance", "risk"):
@@ -135,7 +135,7 @@ def test_less_is_better_mirrors_the_verdict():
 
 
 def test_means_and_standard_deviations_use_the_welch_test():
-    verdict = abtest(make_table("arm,n,mean,sd|A,40,3.1,1.2|B,15,4.1,1.9"))
+    verdict = abtest(make_table("arm,n,mean,sd|A,40,3.1,1.2|B,15,4.1,1.9"), goal="max")
 
     expected = stats.ttest_ind_from_stats(3.1, 1.2, 40, 4.1, 1.9, 15, equal_var=False)
     assert verdict.variants[0].p == pytest.approx(expected.pvalue)
@@ -176,7 +176,7 @@ def test_models_on_the_same_questions_use_the_mcnemar_test():
     wide = make_table({"question": question, "small": (question < 340) | (question >= 498), "large": question < 360})
 
     for frame in (wide, wide.melt("question", var_name="model", value_name="correct")):
-        verdict = abtest(frame)
+        verdict = abtest(frame, goal="max")
         assert (verdict.winner, verdict.design["paired"]) == ("large", True)
         # the small model wins 2 of 22 discordant pairs
         assert get_p_value(verdict) == pytest.approx(stats.binomtest(2, 22).pvalue)
@@ -187,7 +187,7 @@ def test_paired_amounts_use_the_paired_t_test_on_complete_pairs():
     second = AMOUNT[:20] + np.random.default_rng(1).normal(1, 2, 20)
     frame = make_table({"id": [*range(30), *range(20)], "group": ["A"] * 30 + ["B"] * 20, "score": [*first, *second]})
 
-    assert get_p_value(abtest(frame)) == pytest.approx(stats.ttest_rel(first[:20], second).pvalue)
+    assert get_p_value(abtest(frame, goal="max")) == pytest.approx(stats.ttest_rel(first[:20], second).pvalue)
 
 
 def test_small_group_without_large_orders_does_not_lose():

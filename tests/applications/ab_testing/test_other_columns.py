@@ -105,10 +105,11 @@ def test_tables_of_frequencies_are_not_taken_for_visitors():
     long = pd.DataFrame({"variant": list("AABB"), "Kauf": ["nein", "ja"] * 2, "Anzahl": [900, 100, 850, 150]})
 
     with pytest.raises(BadParameter, match="--columns conversions=Kauf,visitors=Anzahl"):
-        abtest(long, columns={"conversions": "Kauf"})
+        abtest(long, columns={"conversions": "Kauf"}, goal="max")
 
     crossed = pd.DataFrame({"variant": ["A", "B"], "0": [900, 850], "1": [100, 150]})
-    for verdict in (abtest(long, columns={"conversions": "Kauf", "visitors": "Anzahl"}), abtest(crossed)):
+    for table, columns in ((long, {"conversions": "Kauf", "visitors": "Anzahl"}), (crossed, None)):
+        verdict = abtest(table, columns, goal="max")
         assert [variant.mean for variant in verdict.variants] == [0.1, 0.15]
 
 

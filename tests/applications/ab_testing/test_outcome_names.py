@@ -24,23 +24,25 @@ def test_negated_outcome_needs_an_explicit_goal(name):
         run_abtest(**{name: HAPPENED})
 
 
-@pytest.mark.parametrize("name", ["order_declined", "days_until_purchase", "unhappy"])
-def test_unknown_word_gets_a_caveat(name):
-    assert "more is taken to be better" in run_abtest(**{name: HAPPENED}).design["words"]
+@pytest.mark.parametrize("name", ["order_declined", "days_until_purchase", "unhappy", "minutes"])
+def test_unknown_word_needs_an_explicit_goal(name):
+    table = pd.DataFrame({"variant": VARIANT, name: HAPPENED})
+
+    with pytest.raises(BadParameter, match="Add --goal min or --goal max"):
+        abtest(table)
+    assert (abtest(table, goal="min").winner, abtest(table, goal="max").winner) == ("A", "B")
 
 
 @pytest.mark.parametrize("name", ["converted", "has_purchased", "No. of orders", "No. orders", "retention_7"])
-def test_known_words_get_no_caveat(name):
+def test_known_words_need_no_goal(name):
     assert "more is better" in run_abtest(**{name: HAPPENED}).design["words"]
 
 
 def test_word_for_yes_counts_as_part_of_the_name():
-    by_rows = run_abtest(order=np.where(HAPPENED, "declined", "not declined"))
-
-    by_totals = abtest(pd.DataFrame({"variant": ["A", "B"], "declined": [50, 150], "not declined": [950, 850]}))
-
-    assert "taken to be" in by_rows.design["words"]
-    assert "taken to be" in by_totals.design["words"]
+    with pytest.raises(BadParameter, match="--goal"):
+        run_abtest(order=np.where(HAPPENED, "declined", "not declined"))
+    with pytest.raises(BadParameter, match="--goal"):
+        abtest(pd.DataFrame({"variant": ["A", "B"], "declined": [50, 150], "not declined": [950, 850]}))
 
 
 def test_outcome_is_preferred_to_the_negated_column():

@@ -73,7 +73,7 @@ BY_DAY = "Date,Variation,Users,Orders\n" + "".join(
     ],
 )
 def test_verdict_is_the_same_in_every_csv_layout(run_abtest, text):
-    verdict = run_abtest(text)
+    verdict = run_abtest(text, goal="max")
 
     assert verdict.winner == "B"
     assert [(variant.name, variant.visitors, round(variant.mean, 9)) for variant in verdict.variants] == [
@@ -188,7 +188,7 @@ def test_repeated_visits_count_once_and_visitors_of_both_variants_are_dropped(ru
 
 
 def test_only_numeric_column_is_the_outcome(run_abtest):
-    verdict = run_abtest("id,version,minutes\n1,A,1.5\n2,A,2.5\n3,A,2\n4,B,8\n5,B,9\n6,B,10\n")
+    verdict = run_abtest("id,version,minutes\n1,A,1.5\n2,A,2.5\n3,A,2\n4,B,8\n5,B,9\n6,B,10\n", goal="max")
 
     assert verdict.winner == "B"
     assert all(fact in str(verdict) for fact in ("minutes per visitor", "9.0 with B", "2.0 with A", "p = "))
@@ -211,7 +211,7 @@ def test_data_frames_are_accepted_and_left_unchanged():
     bought = pd.array([1] * 50 + [None] * 950 + [1] * 95 + [None] * 905, dtype="Int64")
     visitors = pd.DataFrame({"group": ["A"] * 1000 + ["B"] * 1000, "bought": bought})
     for table in (visitors, visitors.fillna({"bought": 0}).groupby("group")["bought"].agg(["count", "sum"])):
-        assert [variant.mean for variant in bandits.abtest(table).variants] == [0.05, 0.095]
+        assert [variant.mean for variant in bandits.abtest(table, goal="max").variants] == [0.05, 0.095]
 
 
 def test_three_visitors_decide_nothing():

@@ -1,0 +1,39 @@
+"""Which labels and columns are variants."""
+
+import pandas as pd
+import pytest
+
+from bandits import abtest
+from bandits.errors import BadParameter
+
+
+def list_variants(name, visitors, conversions):
+    rows = [("control", 10_000, 300), ("shipping", 10_000, 310), (name, visitors, conversions)]
+    verdict = abtest(pd.DataFrame(rows, columns=["variant", "visitors", "conversions"]))
+    return [variant.name for variant in verdict.variants]
+
+
+@pytest.mark.parametrize(
+    "name", ["$5 off", "$9.99", "(new)", "<b>Buy</b>", "__beta__", "multiple images", "mixed", "(none)", "average"]
+)
+def test_variant_is_kept_whatever_its_name_looks_like(name):
+    assert list_variants(name, 10_000, 450) == ["control", "shipping", name]
+
+
+@pytest.mark.parametrize(
+    "row", [("$multiple", 130, 17), ("(not set)", 9000, 13), ("<NA>", 70, 1), ("Average", 10_000, 305)]
+)
+def test_mark_of_a_tool_and_summary_are_no_variants(row):
+    assert list_variants(*row) == ["control", "shipping"]
+
+
+@pytest.mark.parametrize("header", ["", "0,1,2\n", "a,b,c\n"])
+def test_column_of_user_numbers_is_no_variant(tmp_path, header):
+    file = tmp_path / "test.csv"
+    file.write_text(header + "".join(f"{1001 + k},{1 + k % 2},{int(k % 10 in (0, 1, 3, 5))}\n" for k in range(400)))
+    _, variant, outcome = (header.strip() or "1,2,3").split(",")
+
+    with pytest.raises(BadParameter, match="--columns variant="):
+        abtest(file, goal="max")
+    verdict = abtest(file, {"variant": variant, "conversions": outcome}, goal="max")
+    assert [variant.mean for variant in verdict.variants] == [0.2, 0.6]
