@@ -11,6 +11,7 @@ from numpy.typing import ArrayLike
 from bandits.errors import warn_at_caller
 from bandits.io.tables.files import add_digest
 from bandits.protocol import Bound, FloatArray
+from bandits.simulation.declaring.classes import read_parameters
 from bandits.simulation.declaring.spec.construction import given_names
 
 
@@ -40,6 +41,14 @@ def warn_if_set(name: str, value: ArrayLike, default: float, condition: str, rem
     """Warn of a given parameter that has no effect. It is not refused, as other cells of a sweep may need it."""
     if name in given_names.get(()) or not np.array_equal(value, default):
         warn_at_caller(f"{name} has no effect {condition}: {remedy}, or leave out {name}")
+
+
+def infer_gaussian_rewards(cls: type, parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Add ``rewards="gaussian"`` to parameters that give the noise level ``sd``, but no kind of rewards."""
+    rewards = read_parameters(cls).get("rewards")  # a user's subclass may have other parameters
+    if "sd" in parameters and "rewards" not in parameters and rewards and rewards.default == "bernoulli":
+        return {**parameters, "rewards": "gaussian"}
+    return dict(parameters)
 
 
 def add_log_digest(parameters: Mapping[str, Any], *, reads_features: bool = True) -> dict[str, Any]:

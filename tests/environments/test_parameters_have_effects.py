@@ -129,8 +129,6 @@ def test_no_numeric_parameter_is_silently_ignored(entry):
 @pytest.mark.parametrize(
     ("name", "given", "idle", "remedy"),
     [
-        ("collaborative", {"means": [[0.3, 0.8]], "n_learners": 2}, "sd", {"rewards": "gaussian"}),
-        ("piecewise", {"means": [[0.3, 0.8]], "starts": [1]}, "sd", {"rewards": "gaussian"}),
         ("linear", {"n_arms": 2, "n_features": 2, "link": "logistic"}, "sd", {"link": "identity"}),
         ("changing_linear", {"n_arms": 2, "n_features": 2, "link": "logistic"}, "sd", {"link": "identity"}),
         ("linear", {"n_arms": 2, "n_features": 1, "parameter": [0.5]}, "parameter_norm", {"parameter": None}),
@@ -154,7 +152,7 @@ def test_idle_parameter_gets_a_warning_that_both_remedies_end(name, given, idle,
 
 
 def test_sweep_of_rewards_beside_one_sd_plays_and_stores_the_warning():
-    team = environment("collaborative", means=[[0.3, 0.8]], n_learners=2, sd=0.1)
+    team = environment("collaborative", means=[[0.3, 0.8]], n_learners=2, sd=0.1, rewards="bernoulli")
 
     with pytest.warns(UserWarning, match="rewards='gaussian'"):
         log = simulate([team, team.with_parameters(rewards="gaussian")], "ucb1", horizon=10, replications=2)

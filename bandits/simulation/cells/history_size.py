@@ -6,11 +6,13 @@ from abc import abstractmethod
 from collections.abc import Mapping
 from typing import Any, Protocol
 
+from ...errors import UnsupportedProblem
 from ...interfaces import supports
 from ...protocol import Problem
 from ..specs import Spec
 
-USUAL_LIMIT = 1000  # the observations that kernel agents keep by default
+USUAL_LIMIT = 5000  # the observations that kernel agents keep by default: 200 MB for each replication
+_KERNEL_AGENTS = ("kernel_ucb", "kernel_ts")
 
 
 class SupportsHistory(Protocol):
@@ -34,3 +36,31 @@ def estimate_history_size(agent: Spec, problem: Problem, horizon: int) -> int:
     per_round = n_learners * (problem.n_arms if problem.has_side_observations else 1)
     inner_agents = (value for value in agent.parameters.values() if isinstance(value, Spec))
     return size + sum(estimate_history_size(inner, problem, horizon * per_round) for inner in inner_agents)
+
+
+def check_observation_limit(agent: Spec, environment: Spec, problem: Problem, horizon: int) -> None:
+    """Refuse a run in which a kernel agent would stop learning at its default limit."""
+    takes_turns = environment.parameters.get("arrival") in ("random", "cyclic")
+    n_plays = horizon * (problem.n_places or 1) / ((problem.n_learners or 1) if takes_turns else 1)
+    n_observations = round(n_plays * _count_observations_per_play(agent, problem))
+    if n_observations > USUAL_LIMIT:
+        raise UnsupportedProblem(
+            f"can get {n_observations:,} observations, but a kernel agent keeps {USUAL_LIMIT:,} by default, because "
+            "time and memory grow with their square. Shorten the run, or set max_observations, the number at which "
+            "the agent stops learning"
+        )
+
+
+def _count_observations_per_play(agent: Spec, problem: Problem) -> int:
+    """Return how many observations a kernel agent with the default limit gets, alone or inside this wrapper."""
+    if agent.name in _KERNEL_AGENTS:
+        return int(agent.parameters.get("max_observations") is None)
+
+    learner = agent.parameters.get("learner")
+    count = _count_observations_per_play(learner, problem) if isinstance(learner, Spec) else 0
+    if agent.name == "centralised" and (design := problem.design) is not None:
+        is_pooled = agent.parameters.get("pooled") or design.has_common_objective
+        return count * (design.group_size.size if is_pooled else int(design.group_size.max()))
+    if agent.name == "each_observation":
+        return count * (problem.n_arms if problem.feedback_graph is None else problem.feedback_graph.max_degree)
+    return count

@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from ...specs import Spec
-from ..history_size import USUAL_LIMIT
 from . import rules
 from .facts import InstanceFacts
 
@@ -130,30 +129,6 @@ def _has_no_contexts(facts: InstanceFacts) -> bool:
     return facts.problem.context is None
 
 
-def _count_limited_observations(agent: Spec, facts: InstanceFacts) -> float:
-    """Return how many observations a kernel agent with the default limit can get, alone or inside this wrapper."""
-    problem = facts.problem
-    if agent.name in _KERNELS.split():
-        if _sets("max_observations")(agent, facts):
-            return 0.0
-        takes_turns = facts.cell.environment.parameters.get("arrival") in ("random", "cyclic")
-        n_sharing = (problem.n_learners or 1) if takes_turns else 1
-        return facts.cell.horizon * (problem.n_places or 1) / n_sharing
-
-    learner = agent.parameters.get("learner")
-    count = _count_limited_observations(learner, facts) if isinstance(learner, Spec) else 0.0
-    if agent.name == "centralised" and problem.design is not None:
-        is_pooled = _pools_objective(agent, facts)
-        return count * (problem.design.group_size.size if is_pooled else int(problem.design.group_size.max()))
-    if agent.name == "each_observation":
-        return count * (problem.n_arms if problem.feedback_graph is None else problem.feedback_graph.max_degree)
-    return count
-
-
-def _keeps_all_observations(agent: Spec, facts: InstanceFacts) -> bool:
-    return _count_limited_observations(agent, facts) <= USUAL_LIMIT
-
-
 _KERNELS = "kernel_ucb kernel_ts"
 _LASSO = "dr_lasso sa_lasso thresholded_lasso"
 _LINUCB = "linucb linucb_disjoint"
@@ -250,5 +225,4 @@ TABLE = (
     Row(rules.UNSORTED_ARMS, "gp_kg", _RANDOM_TIES, _has_random_ties),
     Row(rules.EVEN_STICKY_SETS, "gossip", {"sticky": "random"}, _has_random_sticky_sets),
     # the memory of an agent
-    Row(rules.FEW_OBSERVATIONS, f"{_KERNELS} centralised each_observation", None, _keeps_all_observations),
 )
