@@ -15,7 +15,7 @@ import numpy as np
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.capture import interpret_if, launch
-from bandits.numerics.kernels import HUGE, any_true, inline, inner_products, kernel, log
+from bandits.numerics.kernels import HUGE, any_true, copy_vector, inline, inner_products, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
@@ -144,7 +144,9 @@ class SelfTuning(BulkPolicy):
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn where ``seen`` (B,) is true: elsewhere the observation has weight 0, which changes no bit."""
-        self._learn(t, action, feedback.reward, seen.astype(np.float64))
+        weight = np.empty(seen.size)
+        launch(copy_vector, seen, weight)
+        self._learn(t, action, feedback.reward, weight)
 
     def _learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         tally = (self.pulls, self.first, self.low, self.high, self.squares, self.span, self.prior.is_set)
