@@ -44,8 +44,7 @@ def test_declared_budget_is_ranked_by_errors(bandits, plugin):
     (named,) = bandits("compare", "run", "--json", "--column", "samples").json["pairs"]
     assert named["agent"] == "hasty"
     assert "caveat" not in named
-    with pytest.warns(UserWarning, match='on a fixed budget, column="wrong"'):
-        assert load("run").compare()["column"].tolist() == ["regret"]
+    assert load("run").compare()["column"].tolist() == ["wrong"]
 
 
 def test_winner_that_errs_more_is_named_with_its_errors(bandits, plugin):
