@@ -154,7 +154,7 @@ def play(design: Callable[[Generator], Columns], tests: int) -> Counter[str]:
     rng, ends = np.random.default_rng(0), Counter[str]()
     for _ in range(tests):
         try:
-            ends["winner" if bandits.abtest(pd.DataFrame(design(rng))).winner else "none"] += 1
+            ends["winner" if bandits.abtest(pd.DataFrame(design(rng)), goal="max").winner else "none"] += 1
         except BadParameter:
             ends["question"] += 1
     return ends
