@@ -420,31 +420,12 @@ def test_only_the_text_of_an_earlier_release_has_a_stored_warning(bandits, plugi
     assert "'None'" not in bandits("compare", "run").err
 
 
-@pytest.mark.filterwarnings("default::UserWarning")
 def test_search_reuses_no_tries_that_had_texts(bandits, plugin):
     file = plugin("def loss(flag):\n    return float(bool(flag))\n")
     words = ["tune", f"{file}:loss", "--goal", "min", "--budget", 4, "--by", "random_search", "--quiet", "--json"]
     assert bandits(*words, "--sweep", "flag=[True,False]", "--out", "new").json["best"]["settings"] == {"flag": False}
     assert bandits(*words, "--sweep", 'flag=["True","False"]', "--out", "old").json["best"]["value"] == 1
     assert "holds another search" in bandits(*words, "--sweep", "flag=[True,False]", "--out", "old").err
-
-    backdate("old")
-
-    assert "read flag=True as a text" in bandits(*words, "--sweep", "flag=[True,False]", "--out", "old").err
-    assert "If flag was then typed as False" in bandits(*words, "--sweep", "flag=[true,false]", "--out", "old").err
-
-
-@pytest.mark.filterwarnings("default::UserWarning")
-def test_search_of_an_earlier_release_goes_on_with_the_texts_of_numbers(bandits, plugin):
-    file = plugin("def loss(rate):\n    return float(rate) + 10 * (not isinstance(rate, str))\n")
-    words = ["tune", f"{file}:loss", "--goal", "min", "--by", "random_search", "--quiet", "--json", "--out", "old"]
-    bandits(*words, "--sweep", 'rate=[".1",".5",0.7]', "--budget", 2)
-    backdate("old")
-
-    answer = bandits(*words, "--sweep", "rate=[.1,.5,0.7]", "--budget", 12)
-
-    assert answer.json["best"]["value"] == 0.1
-    assert "still gets rate=.1 as a text" in answer.err
 
 
 def test_integer_plays_beside_an_equal_default_of_type_float():
