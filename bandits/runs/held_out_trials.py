@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import math
 import warnings
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from statistics import fmean
 from typing import Any, NamedTuple
@@ -43,6 +44,7 @@ from ..text.wording import join_first_names, shorten_text
 from .declarations import plan_experiment
 from .held_out import TUNING_SEED_BIT, Tuning, find_edge_parameters, run_chosen, run_tuning
 from .run import Run
+from .stored_keys import list_renamed_keys
 from .update import Request, update
 
 _PART_PARAMETERS = ("part", "split")  # with which a built-in trial evaluates on "test" or on "validation" data
@@ -103,12 +105,13 @@ def run_trials(
         tuning_run = run_tuning(experiment, pilot.tunes if pilot else out, request)
     causes = dict.fromkeys(tuning_run.waiting, "its model could not be trained")
     causes |= {failure.cell: failure.cause for failure in tuning_run.failures}
-    has_failed = [all(causes.keys() & _list_keys(experiment, setting, tuning) for setting in each) for each in groups]
+    list_keys = partial(_list_keys, experiment, tuning, list_renamed_keys(tuning_run.cells))
+    has_failed = [all(causes.keys() & list_keys(setting) for setting in each) for each in groups]
     if tuning_run.interrupted or all(has_failed):
         return tuning_run
 
     log = open_log([RunFolder(tuning_run.place)])
-    choices = [_choose_setting(log, experiment, settings, tuning, causes) for settings in groups]
+    choices = [_choose_setting(log, settings, list_keys, causes) for settings in groups]
     if all(choice.cause for choice in choices):
         raise NotLogged(choices[0].cause)
     if not any(choice.metric or choice.cause for choice in choices):
@@ -222,13 +225,16 @@ def _hold_out(study: NeuralExperiment, spec: Spec, tuning: Tuning) -> Sequence[S
     return held_out.trials
 
 
-def _list_keys(experiment: NeuralExperiment, setting: Setting, tuning: Tuning) -> list[str]:
+def _list_keys(
+    experiment: NeuralExperiment, tuning: Tuning, stored_keys: Mapping[str, str], setting: Setting
+) -> list[str]:
     """Return the keys of a setting's cells in the tuning."""
-    return [_compute_key(experiment, copy) for spec in setting.trials for copy in _hold_out(experiment, spec, tuning)]
+    keys = [_compute_key(experiment, copy) for spec in setting.trials for copy in _hold_out(experiment, spec, tuning)]
+    return [stored_keys.get(key, key) for key in keys]
 
 
 def _choose_setting(
-    log: NeuralLog, experiment: NeuralExperiment, settings: Sequence[Setting], tuning: Tuning, causes: Mapping[str, str]
+    log: NeuralLog, settings: Sequence[Setting], list_keys: Callable[[Setting], list[str]], causes: Mapping[str, str]
 ) -> _Choice:
     """Choose the setting with the best mean. One that has diverged, or has a key in ``causes``, ranks last.
 
@@ -238,7 +244,7 @@ def _choose_setting(
         return _Choice(settings[0])
 
     facts_by_key = {facts.key: facts for facts in log.trials}
-    keys = [_list_keys(experiment, setting, tuning) for setting in settings]
+    keys = [*map(list_keys, settings)]
     trials = [[facts_by_key[key] for key in setting_keys] for setting_keys in keys]
     own_keys = {facts.key for setting_trials in trials for facts in setting_trials}
     name = _name_method(settings[0].declared[0])

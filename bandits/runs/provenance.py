@@ -24,12 +24,12 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any
 
+from ..io.migrations.runs import FORMAT
 from ..io.plugins.files import plugins
 from ..io.plugins.sources import engine_digest, is_engine_edited
 from ..io.plugins.trust import sign_plugin
 from ..io.plugins.user_code import definitions
 from ..io.store.run_entries import PluginEntry
-from ..io.store.run_json import SCHEMA_VERSION
 from ..io.store.run_record import UNKNOWN, RecordLike, RunRecord
 from ..version import __version__
 
@@ -76,7 +76,7 @@ def is_same_code(facts: RecordLike) -> bool:
 def describe_start(declaration: dict[str, Any], stream_version: int) -> RunRecord:
     """Return a record with the entries that every new run has."""
     record = RunRecord({})
-    record.schema_version = SCHEMA_VERSION
+    record.schema_version = FORMAT
     record.has_checksums = True
     record.stream_version = stream_version
     record.status = "running"

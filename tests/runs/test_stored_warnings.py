@@ -214,7 +214,7 @@ def test_run_from_python_prints_the_warning(play, tmp_path, capsys):
 
     record = RunFolder(tmp_path / "run").read_record()
     assert [note.rpartition(": ")[2] for note in record.notes] == ["doubt of round 1", "advice on speed"]
-    assert record.list_advice() == record.notes[1:]
+    assert record.advice == record.notes[1:]
 
 
 @pytest.mark.parametrize("rule", [{"category": UserWarning}, {"module": __name__}, {"message": "doubt|advice"}])

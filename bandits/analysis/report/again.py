@@ -6,6 +6,7 @@ import json
 from collections.abc import Sequence
 
 from ...errors import BanditsError
+from ...io.migrations.releases import COMMITS
 from ...io.store.run_entries import SearchEntry, SourceEntry
 from ...io.store.run_record import RecordLike, RunRecord
 from ...registry import find
@@ -63,9 +64,12 @@ def list_reproduction_steps(facts: RecordLike, path: str) -> list[tuple[str, str
     """
     record = RunRecord.of(facts)
     steps = []
+    for release in list_releases(record) or [str(record.first_release)]:
+        if release in COMMITS and not record.commit:
+            steps.append((f"Install bandits {release}, which ran", f"git checkout {COMMITS[release]}"))
     if record.commit:
         commit, dirty_suffix, _ = str(record.commit).partition("-dirty")
-        description = "The code of bandits that ran"
+        description = f"Install the code of bandits {record.first_release} that ran"
         if dirty_suffix:
             description += ", but for changes that were not committed"
         steps.append((description, f"git checkout {shell_quote(commit)}"))

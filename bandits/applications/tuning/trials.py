@@ -24,6 +24,7 @@ from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cells import TrialCell, read_trial_properties
 from ...runs.continuity import check_search_resumable
 from ...runs.run import Run, extend, open_own_folder, resume, start
+from ...runs.stored_keys import find_stored_keys, list_renamed_keys, replace_keys
 from ...scheduler.progress import Progress, SilentProgress
 from ...scheduler.settings import Settings
 from ...scheduler.worker import IdleWorkers
@@ -143,6 +144,8 @@ def _allocate_replications(
     """Let a bandit agent spend the replications. Return the run and the best trial."""
     ((metric, goal),) = goals.items()
     trials = experiment.cells()
+    if out is not None:
+        trials = replace_keys(trials, find_stored_keys(trials, experiment, RunFolder(out)))
     if len(trials) < 2:
         raise BadParameter(
             'there is only one trial to choose from: vary a hyperparameter with --sweep "NAME.PARAM=[V,V]"'
@@ -161,7 +164,7 @@ def _allocate_replications(
             first_batch = experiment.replace(replications=min(totals.values()))
             run = _start_or_resume(first_batch, out, settings, progress(), batch)
             if not run.interrupted:
-                _check_code(run.place, experiment, search, settings, progress())
+                _check_code(run, experiment, search, settings, progress())
             _record_search(run, search)
         else:
             failed = _find_failed_trials(run, trials)
@@ -254,17 +257,18 @@ def _start_or_resume(experiment: NeuralExperiment, out: str | Path | None, *run_
 
 
 def _check_code(
-    path: str, experiment: NeuralExperiment, search: SearchEntry, settings: Settings, progress: Progress
+    run: Run, experiment: NeuralExperiment, search: SearchEntry, settings: Settings, progress: Progress
 ) -> None:
     """Check that a stored search's data are unchanged. Unless the search is over, edits must not change values."""
-    folder = RunFolder.open(path)
+    folder = RunFolder.open(run.place)
     record = folder.read_record()
     stored = record.search
     if stored:
         is_over = are_equal_declarations(stored, {**search, "best": stored.get("best")})
         logged = []
         if not is_over:
-            logged = [cell for cell in experiment.cells() if folder.parts(cell.key)]
+            cells = replace_keys(experiment.cells(), list_renamed_keys(run.cells))
+            logged = [cell for cell in cells if folder.parts(cell.key)]
         jobs = experiment.jobs(cover_categories(logged), settings, None)
         check_search_resumable(folder, record, jobs, settings, progress)
 

@@ -7,12 +7,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from ...errors import RunFolderError
+from ...errors import RunFolderError, in_one_line
+from ..migrations.runs import FORMAT, migrate_record
 from .checksums import verify_checksum, with_checksum
 from .folders import Folder, describe_os_error
 from .run_record import RunRecord
-
-SCHEMA_VERSION = 1
 
 _REQUIRED_ENTRIES = {
     "experiment": dict, "schema": int, "streams": int, "status": str, "left_out": list, "failures": list,
@@ -29,7 +28,7 @@ def as_run_json(facts: Mapping[str, Any]) -> bytes:
 
 
 def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
-    """Return the bytes of a folder's run.json, and the parsed entries.
+    """Return the bytes of a folder's run.json, and the parsed entries in the present format.
 
     Raises:
         RunFolderError: The file is missing, of another version, or damaged.
@@ -45,19 +44,24 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
     if not _is_complete(entries):
         raise RunFolderError(f"{folder.place}/run.json was not written by bandits, or was edited: entries are missing")
     record = RunRecord(entries)
-    if record.schema_version != SCHEMA_VERSION:
+    if not 1 <= record.schema_version <= FORMAT:
         raise RunFolderError(
-            f"{folder.place} has log schema {record.schema_version}, and this version reads {SCHEMA_VERSION}: "
+            f"{folder.place} has log schema {record.schema_version}, and this version reads up to {FORMAT}: "
             f"use bandits {record.first_release or 'of the time'}"
         )
 
     try:
-        return data, verify_checksum(entries)
+        entries = verify_checksum(entries)
     except ValueError as error:
         raise RunFolderError(
             f"{folder.place}/run.json is damaged, or was edited: restore it, or remove its entry crc32 to have it "
             "read as it is"
         ) from error
+
+    try:
+        return data, migrate_record(entries)
+    except (KeyError, TypeError, AttributeError) as error:
+        raise RunFolderError(f"{folder.place}/run.json was edited, and is not valid: {in_one_line(error)}") from error
 
 
 def _explain_missing_run(location: str) -> str:
@@ -66,7 +70,7 @@ def _explain_missing_run(location: str) -> str:
     if path.joinpath("tuning", "run.json").is_file():
         return f"its tuning has not ended. Repeat the command that began it; {path / 'tuning'} has the results so far"
     if path.joinpath("search.json").is_file():
-        return "an earlier release wrote this search. Repeat its command with the same --out, which converts the folder"
+        return "it holds a search, which 'bandits show', 'export', 'plot' and 'report' read"
     if path.name == "log" and path.with_name("run.json").is_file():
         return f"it holds only the log of a run. Name the run's folder, {path.parent}"
     if "://" in location or (path.is_dir() and not any(path.glob("*/run.json"))):

@@ -26,9 +26,6 @@ from .run_entries import (
 
 UNKNOWN = "unknown"  # in place of the hash of code that lies in no file, or that a run has not recorded
 
-# Releases 0.10.0 and 0.11.0 kept their warnings about parts and nodes only among the notes, with these words
-_RELEASED_DIFFERENCES = (", so the merged run may mix two experiments", ", so results may differ: ")
-
 _REQUIRED: Any = object()
 _T = TypeVar("_T")
 
@@ -143,9 +140,10 @@ class RunRecord:
     resumed = _Entry[Sequence[ResumeEntry]]("resumed", ())
     data_description = _Entry[Sequence[str]]("data_description", ())  # paragraphs on what the trials have read
     notes = _Entry[Sequence[str]]("notes", ())
-    advice = _Entry[Sequence[str] | None]("advice", None)  # among the notes: see `list_advice`
+    advice = _Entry[Sequence[str]]("advice", ())  # the notes that are neither stored warnings nor differences
     warnings = _Entry[dict[str, list[str]]]("warnings", {})  # by cell: see `bandits.doubts`
-    differences = _Entry[Sequence[str]]("differences", ())  # between parts or nodes: see `list_differences`
+    differences = _Entry[Sequence[str]]("differences", ())  # of code or data, between parts or nodes
+    values_as_texts = _Entry[Sequence[Mapping[str, Any]]]("values_as_texts", ())  # given parameters that may be misread
 
     # Labels
     titles = _Entry[Sequence[str]]("titles", ())  # as typed, without the values of sweeps
@@ -200,18 +198,6 @@ class RunRecord:
         if changed := {key: texts for key, texts in joined.items() if texts != stored.get(key, [])}:
             self.warnings = stored | changed
         return bool(changed)
-
-    def list_advice(self) -> Sequence[str]:
-        """Return the notes that are neither stored warnings nor differences. Up to 0.13.0, only their texts tell."""
-        if self.advice is not None:
-            return self.advice
-        stored = tuple(text for texts in (self.list_differences(), *self.warnings.values()) for text in texts)
-        return [note for note in self.notes if not note.endswith(stored)]
-
-    def list_differences(self) -> list[str]:
-        """Return the warnings that parts or nodes have played other code or data, also those of earlier releases."""
-        former = [note for note in self.notes if any(words in note for words in _RELEASED_DIFFERENCES)]
-        return list(dict.fromkeys([*former, *self.differences]))
 
     @property
     def tuning_failures(self) -> list[FailureEntry]:
@@ -289,7 +275,7 @@ class RunRecord:
         return {key: self.entries[key] for key in keys if key in self.entries}
 
 
-# Released functions also take the plain entries, as `RunFolder.facts` returns them. New functions take a `RunRecord`.
+# A record, or the plain entries that `RunFolder.facts` returns
 RecordLike = RunRecord | Mapping[str, Any]
 
 

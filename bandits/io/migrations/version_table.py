@@ -1,8 +1,8 @@
 """The last release that played each retired version of a built-in class.
 
-The package has no code for these versions. The table names the release that a user must install, tells the versions
-of stored runs that have not recorded them, and fixes the versions that the keys of cells leave out. When you raise the
-version of a class, add its present version here.
+The package has no code for these versions. The table names the release that a user must install, and tells the
+versions of stored runs that have not recorded them. When you raise the version of a class, add its present version
+here.
 """
 
 LAST_RELEASES: dict[str, dict[str, dict[int, str]]] = {
