@@ -34,6 +34,8 @@ LAST_RELEASES: dict[str, dict[str, dict[int, str]]] = {
         "imed_ub": {1: "0.7.0"},
         "information_index": {1: "0.4.0"},
         "isolated_ucb": {1: "0.8.0"},
+        "kernel_ts": {1: "0.19.0"},
+        "kernel_ucb": {1: "0.19.0"},
         "lin_ts_auto": {1: "0.3.0"},
         "linucb_auto": {1: "0.3.0", 2: "0.4.0", 3: "0.5.0", 4: "0.10.0"},
         "lp_thompson": {1: "0.3.0", 2: "0.4.0"},
