@@ -21,11 +21,11 @@ from numpy.typing import NDArray
 
 from ...atomic_files import remove_leftovers
 from ...errors import PolicyFileError, StoreError
+from ...io.migrations.policies import FORMAT
 from ...io.store.disk import Disk
 
 Arrays = Mapping[str, NDArray[Any]]
 
-FORMAT = 1
 _MIN_COMPRESSED_BYTES = 2**15  # smaller arrays are never compressed
 _METADATA = "facts"  # names of two special arrays in the file
 _CHECKSUM = "sha256"
@@ -92,7 +92,7 @@ def read_policy_file(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict
         raise PolicyFileError(f"{path} fails its checksum, so it was damaged or changed: save it again")
 
     metadata = json.loads(arrays.pop(_METADATA).tobytes())
-    if metadata["format"] != FORMAT:
+    if metadata["format"] not in range(1, FORMAT + 1):
         raise PolicyFileError(
             f"{path} was saved by version {metadata['version']} of this package: upgrade bandits to read it"
         )

@@ -1,0 +1,120 @@
+"""Build the agent of a saved policy, and put the saved state into it. Names and shapes must fit."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+from ...errors import warn_at_caller
+from ...io.migrations.releases import list_retired_versions
+from ...protocol import Agent
+from ...registry import lookup
+from ...simulation.declaring.classes import get_former_versions
+from ...simulation.later_state import LaterArray
+from ...simulation.specs import Spec
+from ...simulation.state import Leaf, walk_state
+from .knowledge import export_state, find_difference, import_state, is_array, is_plain
+from .ownership import Owner, Ownership, join_path
+
+
+def read_agent_spec(metadata: Mapping[str, Any]) -> Spec:
+    """Return the agent of a policy file, with the file's defaults. Say once if a built-in algorithm has changed.
+
+    A user's class plays the saved version, if `former_version` keeps it.
+    """
+    declared = dict(metadata["agent"])
+    saved = metadata["versions"]
+    if saved[declared["name"]] in get_former_versions(lookup("agent", declared["name"]).target):
+        declared["version"] = saved[declared["name"]]
+    spec = Spec.from_json("agent", declared)
+
+    changes = [
+        f"version {saved[name]} of {name}, and goes on with version {version}"
+        for name, version in spec.versions.items()
+        if saved.get(name, version) != version and list_retired_versions("agent", name)
+    ]
+    if changes:
+        warn_at_caller(f"the policy has learnt with {'; and with '.join(changes)}")
+    return spec
+
+
+def fit_state(saved: Mapping[str, Any], agent: Agent, *, has_scratch: bool) -> dict[str, Any]:
+    """Return the state from a file with the types of a new agent, and without the package's scratch.
+
+    A file that ``has_scratch`` holds derived attributes too, and may have an underscore before public names.
+    """
+    current = export_state(agent)
+    ownership = Ownership(agent)
+    state = {}
+    if has_scratch:
+        public = {f"/{path}".replace("/_", "/")[1:]: value for path, value in saved.items()}
+        state = {
+            path: public[path] for path in current if path in public and ownership.find_owner(path) is Owner.PACKAGE
+        }
+
+    for path, value in saved.items():
+        owner = ownership.find_owner(path)
+        is_learnt = owner is Owner.USER or (owner is Owner.PACKAGE and is_array(value) and not has_scratch)
+        if is_learnt or (owner is not Owner.SCRATCH and path in current):
+            state[path] = value
+    return {path: _widen_floats(value, current.get(path)) for path, value in state.items()}
+
+
+def restore_state(state: Mapping[str, Any], agent: Agent) -> str | None:
+    """Put a migrated state into a new agent. Return the first path that is missing or does not fit, or None."""
+    ownership = Ownership(agent)
+    initial = export_state(agent)
+    for path, value in state.items():
+        if ownership.find_owner(path) is Owner.PACKAGE and is_array(value) and not _can_hold(initial, path, value):
+            return path
+
+    import_state(state, agent)
+    ownership = Ownership(agent)
+    optional_paths = {join_path(leaf.path) for leaf in walk_state(agent) if _was_not_always_saved(leaf)}
+    expected = {
+        path: value
+        for path, value in export_state(agent).items()
+        if path in state or (path not in optional_paths and _is_required(value, ownership.find_owner(path)))
+    }
+    return find_difference(state, expected)
+
+
+def lacks_noise_estimate(state: Mapping[str, Any], agent: Agent) -> bool:
+    """Return whether the agent learns the noise level, and the state is from version 0.1.0, which did not."""
+    ownership = Ownership(agent)
+    missing = export_state(agent).keys() - state.keys()
+    return any("noise/" in path and ownership.find_owner(path) is Owner.PACKAGE for path in missing)
+
+
+def _can_hold(initial: Mapping[str, Any], path: str, saved: Any) -> bool:
+    """Return whether a new agent has a place for an array of the package. Such an array may grow, but not shrink."""
+    if not isinstance(new := initial.get(path), np.ndarray):
+        return path in initial
+    return np.ndim(saved) == new.ndim and bool(np.greater_equal(np.shape(saved), new.shape).all())
+
+
+def _was_not_always_saved(leaf: Leaf) -> bool:
+    """Return whether older files may lack a leaf, which then keeps its initial value.
+
+    Up to 0.5.0, callable objects counted as code and were not saved.
+    """
+    return isinstance(leaf.value, LaterArray) or any(map(callable, leaf.holders[1:]))
+
+
+def _is_required(value: object, owner: Owner) -> bool:
+    """Return whether a file must have a value. Required are arrays, and the numbers and texts of a user's class."""
+    if is_array(value):
+        return owner in (Owner.USER, Owner.PACKAGE)
+    return owner is Owner.USER and is_plain(value)
+
+
+def _widen_floats(value: object, current: object) -> object:
+    """Convert float32 for a view of a float64 tensor: version 0.4.0 kept all networks and buffers in float32."""
+    if not isinstance(value, np.ndarray) or not isinstance(current, np.ndarray):
+        return value
+    views_tensor = hasattr(getattr(current.base, "base", None), "requires_grad")
+    if views_tensor and (value.dtype, current.dtype) == (np.float32, np.float64):
+        return value.astype(np.float64)
+    return value

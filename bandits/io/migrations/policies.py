@@ -1,0 +1,164 @@
+"""The steps from saved policies of format 1, which releases 0.1.0 to 0.19.0 wrote, to the present format.
+
+A policy has metadata, and a state: arrays, numbers and texts by their paths in the agent, such as "models/theta". A
+step finds an agent by the names of its arrays, so that it also serves a user's subclass, and a class that holds the
+agent. The last axis of an array is the replication.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import numpy as np
+
+from .releases import find_released_version, is_before, list_retired_versions
+from .runs import drop_fields_of_pins
+from .version_table import LAST_RELEASES
+
+FORMAT = 2
+
+Metadata = dict[str, Any]
+State = dict[str, Any]
+
+_STAKE_ROWS = 10
+_NEW_PAYOUTS = (0.0, 0.0, 0.0, 0.0, 0.0, 1e150, 1.0)  # an arm without rewards: no ceiling, and the factor 1
+
+
+def migrate_policy(metadata: Mapping[str, Any], state: Mapping[str, Any]) -> tuple[Metadata, State]:
+    """Return the metadata and the state of a policy in the present format."""
+    metadata, state = dict(metadata), dict(state)
+    if metadata["format"] == 1:
+        metadata = _add_defaults(_mark_scratch(_list_versions(metadata)), state)
+        for step in _STATE_STEPS:
+            state = step(state, metadata)
+    return metadata | {"format": FORMAT, "agent": _drop_pins(metadata["agent"])}, state
+
+
+# --- Metadata
+
+
+def _list_versions(metadata: Metadata) -> Metadata:
+    """List the version of each agent that may be part of the policy. Format 1 has at most that of the outermost."""
+    agent = metadata["agent"]
+    release = agent.get("release") or metadata["version"]
+    versions = {name: find_released_version("agent", name, release) for name in LAST_RELEASES["agent"]}
+    versions[agent["name"]] = metadata.get("agent_version", versions.get(agent["name"], 1))
+    return metadata | {"versions": versions}
+
+
+def _mark_scratch(metadata: Metadata) -> Metadata:
+    """Mark a file of 0.3.0 or earlier, which also holds attributes that the agent has not learnt."""
+    return metadata | {"has_scratch": is_before(metadata["version"], "0.4.0")}
+
+
+def _add_defaults(metadata: Metadata, state: State) -> Metadata:
+    """State the defaults with which the agent has learnt, where the file lacks them and the present ones differ."""
+    agent = metadata["agent"]
+    defaults = agent.get("defaults")
+    if defaults is None and agent["name"] == "glr_kl_ucb":  # 0.1.0 saved no defaults
+        defaults = {"budget": "code"}
+
+    name = agent["name"] if agent["name"] == "neural_thompson_auto" else "neural_ucb_auto"
+    is_self_tuning = {"trained/unit", "noise/level"} <= state.keys()
+    if is_self_tuning and metadata["versions"][name] == 1:  # the network has learnt from raw values
+        defaults = {"standardise": False, **(defaults or {})}
+    return metadata | {"agent": agent | {"defaults": defaults}}
+
+
+def _drop_pins(stored: Any) -> Any:
+    """Return a stored agent without its pin and the versions of built-in agents: a policy goes on in any release."""
+    if isinstance(stored, list):
+        return [*map(_drop_pins, stored)]
+    if not isinstance(stored, Mapping):
+        return stored
+
+    fields = {name: _drop_pins(value) for name, value in stored.items()}
+    if "name" in fields and "parameters" in fields:
+        fields.pop("release", None)
+        if list_retired_versions("agent", fields["name"]):
+            for part in (fields, fields["parameters"], fields.get("types", {})):
+                part.pop("version", None)
+    return drop_fields_of_pins(fields)
+
+
+# --- State
+
+
+def _find_agents(state: State, having: tuple[str, ...], lacking: tuple[str, ...] = ()) -> Iterator[str]:
+    """Yield the start of the paths of each agent that has all of some arrays, and none of others."""
+    for path in list(state):
+        prefix = path.removesuffix(having[0])
+        is_candidate = f"/{path}".endswith(f"/{having[0]}") and all(prefix + name in state for name in having)
+        if is_candidate and not any(prefix + name in state for name in lacking):
+            yield prefix
+
+
+def _drop_second_experts(state: State, metadata: Metadata) -> State:
+    """Drop the experts of the discarded replication, which `stacked_ucb` saved in 0.4.0."""
+    discarded = tuple(f"{prefix}experts/1/" for prefix in _find_agents(state, ("experts/1/knots", "log_odds")))
+    return {path: state[path] for path in state if not path.startswith(discarded)}
+
+
+def _convert_hash_table(state: State, metadata: Metadata) -> State:
+    """Convert version 1 of `hashed_ucb`, whose table had the replication as its second axis.
+
+    That version counted no plays, and no sizes of lone numbers. So contexts of up to four features get another scale,
+    to which their weights must adapt.
+    """
+    state = dict(state)
+    for prefix in _find_agents(state, ("weights/keys", "weights/table", "weights/n_filled", "tally")):
+        state[f"{prefix}weights/slots"] = state.pop(f"{prefix}weights/keys")[None, :, 0]
+        state[f"{prefix}weights/values"] = state.pop(f"{prefix}weights/table")[None, :, 0]
+        state[f"{prefix}weights/n_filled"] = state[f"{prefix}weights/n_filled"][:1]
+
+        size = state[f"{prefix}tally"].shape[-1]
+        state[f"{prefix}pulls"] = np.zeros((metadata["problem"]["n_arms"], size))
+        state[f"{prefix}sizes"] = np.zeros((2, 2, size))
+    return state
+
+
+def _add_payouts(state: State, metadata: Metadata) -> State:
+    """Complete the statistics of prices and skewed rewards in `linucb_auto` up to version 4, and `hashed_ucb` up to 3.
+
+    The models stay. Where the statistics begin anew, their rules wait until each arm has new rewards.
+    """
+    state = dict(state)
+    linear = list(_find_agents(state, ("radius", "span", "models/gram", "pulls"), lacking=("models/lower", "stack")))
+    for prefix in (*linear, *_find_agents(state, ("weights/slots", "tally", "pulls"))):
+        size = state[f"{prefix}pulls"].shape[-1]
+        shape = metadata["problem"]["n_arms"], size
+        payouts = np.stack([np.full(shape, value) for value in _NEW_PAYOUTS])
+        if (saved := state.get(f"{prefix}payouts")) is not None:
+            state[f"{prefix}payouts"] = np.concatenate([saved, np.ones((len(payouts) - len(saved), *saved.shape[1:]))])
+            continue
+
+        state |= {f"{prefix}payouts": payouts, f"{prefix}stakes": np.zeros((_STAKE_ROWS, size))}
+        if prefix in linear:
+            state |= {f"{prefix}rich_pulls": np.zeros(shape), f"{prefix}has_amounts": np.zeros(size, np.bool_)}
+    return state
+
+
+def _add_concentrations(state: State, metadata: Metadata) -> State:
+    """Complete version 1 of `information_index`, which gave all observations of an arm equal weights."""
+    state = dict(state)
+    for prefix in _find_agents(state, ("frozen", "tree", "count", "work"), lacking=("concentration",)):
+        count = state[f"{prefix}count"]
+        state[f"{prefix}concentration"] = (count > 0) / np.maximum(count, 1)
+        state[f"{prefix}pending"] = np.zeros(count.shape)
+        state[f"{prefix}unanswered"] = np.zeros_like(state[f"{prefix}work"])
+    return state
+
+
+def _add_dispersions(state: State, metadata: Metadata) -> State:
+    """Complete version 1 of `horizon_index`, which counted bounded rewards as clicks."""
+    state = dict(state)
+    for prefix in _find_agents(state, ("held_until", "candidates", "information", "mean"), lacking=("dispersion",)):
+        mean = state[f"{prefix}mean"]
+        state[f"{prefix}squares"] = np.maximum(state[f"{prefix}information"] * mean * (1 - mean), 0.0)
+        state[f"{prefix}shortfall"] = np.zeros(mean.shape)
+        state[f"{prefix}dispersion"] = np.ones(mean.shape)
+    return state
+
+
+_STATE_STEPS = (_drop_second_experts, _convert_hash_table, _add_payouts, _add_concentrations, _add_dispersions)
