@@ -12,6 +12,7 @@ import traceback
 from types import TracebackType
 
 from .errors import BanditsError, PlayError, UsageError, get_package, is_library, list_user_frames
+from .secret_filter import hide_secrets
 
 _HIDDEN_PACKAGES = ("bandits", "contextlib", "functools", "importlib")  # the engine, and packages that it calls through
 _HINT = "Frames inside bandits are hidden; the environment variable BANDITS_TRACEBACK=1 shows them."
@@ -37,7 +38,7 @@ def format_user_bug(error: BaseException | None) -> str:
     for cause in _list_causes(error):
         if _is_raised_by_user_class(cause):
             _shorten_traceback(cause)
-            return "".join(traceback.format_exception(cause))
+            return hide_secrets("".join(traceback.format_exception(cause)))
     return ""
 
 

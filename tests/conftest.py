@@ -21,7 +21,7 @@ import pytest
 import snippets
 from ray_nodes import skip_after_timeout
 
-from bandits import registry
+from bandits import registry, secret_filter
 from bandits.cli import main
 from bandits.io.plugins import callables
 from bandits.io.plugins import files as plugins
@@ -140,6 +140,7 @@ def kernels_stay_in_their_file(request):
 def plugins_stay_in_their_test(monkeypatch, tmp_path_factory):
     """Plug-ins that a test loads are forgotten afterwards, and with them what they import from beside."""
     monkeypatch.setattr(plugins, "_plugins", {})
+    monkeypatch.setattr(secret_filter, "_noted", frozenset())
     monkeypatch.setattr(sys, "path", list(sys.path))
     copy_the_registry(monkeypatch)
     yield

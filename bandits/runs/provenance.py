@@ -26,6 +26,7 @@ from typing import Any
 
 from ..io.migrations.runs import FORMAT
 from ..io.plugins.files import plugins
+from ..io.plugins.secret_digests import mark_secrets
 from ..io.plugins.sources import engine_digest, is_engine_edited
 from ..io.plugins.trust import sign_plugin
 from ..io.plugins.user_code import definitions
@@ -80,7 +81,7 @@ def describe_start(declaration: dict[str, Any], stream_version: int) -> RunRecor
     record.has_checksums = True
     record.stream_version = stream_version
     record.status = "running"
-    record.declaration = declaration
+    record.declaration = mark_secrets(declaration)
     record.left_out = []
     record.failures = []
     record.timing = {}

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from ..secret_filter import hide_secrets
+
 MAX_LINE_LENGTH = 1000  # per printed line: about twelve lines of a terminal
 MAX_WORD_LENGTH = 300  # characters per word: more than almost any path
 MOST_NAMED = 4  # names listed in a sentence
@@ -50,14 +52,18 @@ def join_first_names(names: Sequence[str], last: str, rest: str = "more", most: 
 
 
 def escape_controls(text: str) -> str:
-    r"""Escape characters that would control a terminal, end a line or reorder letters, as in ``\x1b``."""
-    return _CONTROL_CHARACTERS.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
+    r"""Escape characters that would control a terminal, end a line or reorder letters, as in ``\x1b``.
+
+    Every text passes here before it is shown or exported, so secrets are hidden here, too.
+    """
+    return _CONTROL_CHARACTERS.sub(lambda match: match[0].encode("unicode_escape").decode(), hide_secrets(text))
 
 
 def shorten_text(text: str, most: int = MAX_LINE_LENGTH) -> str:
     """Shorten text to about ``most`` characters, keeping both ends and stating the full length in the middle."""
     if len(text) <= most:
         return text
+    text = hide_secrets(text)  # the filter would not know a secret that is cut
     return f"{text[: most // 2]} ... ({len(text):,} characters) ... {text[-(most // 2) :]}"
 
 

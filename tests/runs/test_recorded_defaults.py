@@ -23,11 +23,13 @@ from bandits import (
 )
 from bandits.cli import main
 from bandits.errors import RunFolderError
-from bandits.io.plugins.recorded_defaults import SECRET, describe_large, format_default, hide_secrets
+from bandits.io.plugins.secret_digests import mark_secrets
 from bandits.neural.methods.diffusion.samplers import register_sampler
 from bandits.neural.trials.tuning_settings import list_played_parameters
 from bandits.runs import resume
 from bandits.scheduler import Settings
+from bandits.secret_filter import format_default, has_mark
+from bandits.simulation.declaring.large_defaults import describe_large
 from bandits.simulation.specs import Spec
 
 KEY = "fedcba9876543210-pu-edam"[::-1]  # a run copies this file
@@ -126,7 +128,7 @@ def test_no_file_export_or_report_has_the_key_and_the_run_goes_on(name, monkeypa
     texts = [pd.read_parquet(f).to_csv() if f.suffix == ".parquet" else f.read_text("latin-1") for f in files]
     assert [path for path, text in zip(files, texts, strict=True) if KEY[:12] in text] == []
     assert KEY[:12] not in "".join(capsys.readouterr())
-    assert any(SECRET in text for text in texts)
+    assert has_mark(texts)
 
 
 def test_other_defaults_stay_beside_a_secret_and_a_data_set(monkeypatch, tmp_path):
@@ -135,7 +137,7 @@ def test_other_defaults_stay_beside_a_secret_and_a_data_set(monkeypatch, tmp_pat
     row = pd.read_parquet(tmp_path / "cells.parquet").iloc[0]
     assert json.loads(row.environment_parameters) == {
         "data": "<large ndarray of shape (2000, 20)>",
-        "words": [SECRET, "plain"],
+        "words": [mark_secrets(KEY), "plain"],
     }
     assert json.loads(row.agent_parameters)["headers"]["rate"] == 0.5
     assert load(tmp_path).table("c").columns == ["1", "2"]
@@ -149,10 +151,10 @@ def test_changed_secret_is_not_played_under_the_former_key(monkeypatch, tmp_path
         resume(tmp_path, IN_PROCESS, replications=3)
 
 
-def test_secret_that_an_earlier_release_has_stored_still_gives_its_key(monkeypatch):
+def test_secret_that_an_earlier_release_has_stored_is_still_played(monkeypatch):
     register_classes(monkeypatch, KEY.upper())
     stored = Spec.from_json("agent", {"name": "starred", "parameters": {}, "defaults": {"word": KEY}})
-    assert Spec.from_json("agent", stored.as_json()).identity[:2] == ["starred", {"word": KEY}]
+    assert stored.declared == {"word": KEY}
 
 
 def test_default_options_of_a_neural_method_are_recorded_alike(monkeypatch):
@@ -163,7 +165,9 @@ def test_default_options_of_a_neural_method_are_recorded_alike(monkeypatch):
         return z
 
     (played,) = list_played_parameters([trial("sample_mixture", method="asking")])
-    assert played["options"].items() >= {"word": SECRET, "table": describe_large(DATA), "weight": 0.5}.items()
+    assert (
+        played["options"].items() >= {"word": mark_secrets(KEY), "table": describe_large(DATA), "weight": 0.5}.items()
+    )
 
 
 @pytest.mark.parametrize(
@@ -182,13 +186,13 @@ def test_default_options_of_a_neural_method_are_recorded_alike(monkeypatch):
 )
 def test_credentials_are_told_from_settings(name, value, is_hidden, monkeypatch):
     monkeypatch.setenv("CARD_PIN", "1234")
-    assert (hide_secrets({name: value}) != {name: value}) == is_hidden
-    assert format_default(name, value) == (SECRET if is_hidden else repr(value))
+    assert (mark_secrets({name: value}) != {name: value}) == is_hidden
+    assert (format_default(name, value) != repr(value)) == is_hidden
 
 
 def test_secret_in_bytes_is_hidden(monkeypatch):
     monkeypatch.setenv("DEMO_API_KEY", KEY)
-    assert hide_secrets({"word": list(KEY.encode())}) == {"word": SECRET}
+    assert mark_secrets({"word": list(KEY.encode())}) == {"word": mark_secrets(KEY)}
 
 
 def test_only_large_values_are_described():

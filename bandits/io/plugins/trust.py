@@ -16,6 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from ...errors import PluginError, RunFolderError
+from ...secret_filter import note_secrets
 from ...shell import shell_quote
 from ..store.run_record import RecordLike, RunRecord, list_plugin_files
 from .files import load_plugin, plugins
@@ -48,6 +49,7 @@ def load_recorded_plugins(facts: RecordLike, run_path: str) -> list[str]:
             f"{run_path}/run.json was not written by bandits, or was edited: its plug-ins are malformed"
         ) from error
 
+    _note_study_secrets(RunRecord.of(facts))
     loaded_hashes = {plugin.path: plugin.sources[0].sha256 for plugin in plugins()}
     substitutes = {Path(path).name: sha256 for path, sha256 in loaded_hashes.items() if path not in hashes}
     for path, signature in {str(plugin["path"]): plugin.get("seal") for plugin in recorded}.items():
@@ -57,6 +59,14 @@ def load_recorded_plugins(facts: RecordLike, run_path: str) -> list[str]:
 
     remark = "has changed since the run was last played; the run keeps its settings and its finished parts"
     return [f"{name} {remark}" for name in _iter_changed_files(hashes)]
+
+
+def _note_study_secrets(record: RunRecord) -> None:
+    """Find the secrets of a study in TOML again, which its run has not stored. The file is read only as text."""
+    for path in (Path(entry["path"] or "") for entry in record.sources):
+        if path.suffix == ".toml" and path.is_file():
+            with suppress(OSError):
+                note_secrets(path.read_text(encoding="utf-8", errors="replace"))
 
 
 def _check_trusted(path: str, trusted: bool, run_path: str) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import RunFolderError, in_one_line
+from ...secret_filter import hide_secrets
 from ..migrations.runs import FORMAT, migrate_record
 from .checksums import verify_checksum, with_checksum
 from .folders import Folder, describe_os_error
@@ -21,10 +22,16 @@ _REQUIRED_ENTRIES = {
 # The string fields that each item of these lists must have
 _REQUIRED_FIELDS = {"left_out": {"environment", "agent", "reason"}, "failures": {"cell", "label", "cause"}}
 
+# The entries that may quote the user's code. Parameters have lost their secrets when they were declared.
+_MESSAGE_ENTRIES = (
+    "left_out", "failures", "warnings", "notes", "advice", "differences", "data_description", "titles", "tuning",
+)  # fmt: skip  # names in a row
+
 
 def as_run_json(facts: Mapping[str, Any]) -> bytes:
-    """Return the content of run.json, with its checksum."""
-    return (json.dumps(with_checksum(facts), indent=2) + "\n").encode()
+    """Return the content of run.json, with its checksum and without secrets."""
+    messages = hide_secrets({name: facts[name] for name in _MESSAGE_ENTRIES if name in facts})
+    return (json.dumps(with_checksum({**facts, **messages}), indent=2) + "\n").encode()
 
 
 def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:

@@ -13,9 +13,10 @@ from bandits import search
 from bandits.errors import RunFolderError
 from bandits.io.plugins.fingerprint import fingerprint
 from bandits.io.plugins.inputs import find_change, hash_value, read_state
-from bandits.io.plugins.secret_digests import are_digests_equal, is_secret, key_digest
+from bandits.io.plugins.secret_digests import are_digests_equal, key_digest
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs.staleness import iter_part_metadata
+from bandits.secret_filter import is_secret_variable
 
 PLUGIN = """
 import os
@@ -48,8 +49,8 @@ def test_names_that_suggest_a_secret():
     secret = ["PGPASSWORD", "MYSQL_PWD", "HF_TOKEN", "api_key", "AWS_SECRET_ACCESS_KEY", "CARD_PIN", "GITHUB_PAT"]
     ordinary = ["GAP", "PWD", "OLDPWD", "DATA_PATH", "MAX_TOKENS", "TOKENIZERS_PARALLELISM", "MAPPING", "DATA_URL"]
 
-    assert [name for name in secret + ordinary if is_secret(name, "https://example.org:80/a")] == secret
-    assert is_secret("DATA_URL", "postgres://ada:4711@example.org/clicks")
+    assert [name for name in secret + ordinary if is_secret_variable(name, "https://example.org:80/a")] == secret
+    assert is_secret_variable("DATA_URL", "postgres://ada:4711@example.org/clicks")
 
 
 def test_run_folder_holds_only_keyed_digests_and_notices_a_new_secret(bandits, monkeypatch):
@@ -73,8 +74,8 @@ def test_quantity_that_sounds_secret_is_a_setting():
     settings = ["NUM_PASSES", "N_KEYS", "KEY_DIM", "TOKEN_BUDGET", "PASS_RATE", "RAY_AUTH_MODE"]
     secret = ["DB_PASS", "MAX_PASSWORD", "PASSPORT_NUM", "CARD_PIN"]
 
-    assert [name for name in settings + secret if is_secret(name, "4711")] == secret
-    assert is_secret("DB_PASSES", "ada,grace")
+    assert [name for name in settings + secret if is_secret_variable(name, "4711")] == secret
+    assert is_secret_variable("DB_PASSES", "ada,grace")
 
 
 def test_plain_digest_of_an_earlier_release_stays_valid(monkeypatch):

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
+from ....io.plugins.secret_digests import mark_secrets
 from ..typed_values import Form, join_value
 from ..values import format_parameters, to_json_data
 from .entry import drop_naming_parameters
@@ -37,8 +38,8 @@ def advise_on_attribute(kind: str, name: str) -> str | None:
 def format_label(spec: SpecFields) -> str:
     """Return the title, or the name with the given parameters, in which long lists are shortened."""
     if spec.title is not None:
-        return spec.title
-    parameters = drop_naming_parameters(spec, spec.given)
+        return mark_secrets(spec.title)
+    parameters = mark_secrets(drop_naming_parameters(spec, spec.given))
     if parameters:
         return f"{spec.name}({format_parameters(parameters)})"
     return spec.name
@@ -47,8 +48,8 @@ def format_label(spec: SpecFields) -> str:
 def format_full_label(spec: SpecFields) -> str:
     """Return the title, or the name with the given parameters in full."""
     if spec.title is not None:
-        return spec.title
-    parameters = drop_naming_parameters(spec, spec.given)
+        return mark_secrets(spec.title)
+    parameters = mark_secrets(drop_naming_parameters(spec, spec.given))
     return format_call(spec.name, {name: _format_full_value(value) for name, value in parameters.items()})
 
 
