@@ -185,7 +185,7 @@ class FormulaPolicy(IndexPolicy):
         mean, pulls, *others = self._record
         if self._unplayed and not is_built_in(self.formula):  # a user's numba.njit helper raises at a division by 0
             pulls = np.where(pulls == 0.0, 1.0, pulls)
-        self._loops[0]((mean, pulls, *others), self._scale, self._constants, t, out)
+        launch(self._loops[0], (mean, pulls, *others), self._scale, self._constants, t, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._unplayed or not self._can_skip_index():
