@@ -209,3 +209,14 @@ def test_searches_of_one_second_get_their_own_folders(bandits, monkeypatch):
         "tune-20260101T000000Z",
         "tune-20260101T000000Z-2",
     ]
+
+
+@pytest.mark.slow
+def test_report_of_a_large_search_lists_trials_but_no_pairs(bandits):
+    search(lambda x: x, {"x": (0.0, 1.0)}, tries=31, by="random_search", out="run")
+
+    assert bandits("report", "run").code == 0
+    page = Path("run/report.html").read_text()
+    assert "The other 21" in page
+    assert "too many pairs" in page
+    assert "pairs separated" not in page

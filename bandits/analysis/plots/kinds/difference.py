@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
+_UNFINISHED = "no replication is finished by two agents yet"
 # By the column's cost sign
 _DIRECTION_LABELS = {1.0: "\n(above 0: worse; below: better)", -1.0: "\n(above 0: better; below: worse)", None: ""}
 
@@ -76,16 +77,20 @@ def draw_difference(
         if reference_cell is None:
             missing[environment] = f"{reference} did not play"
         elif compared_cells := [cell for cell in cells if cell.key in selected_keys and cell.key != reference_cell.key]:
-            references[environment] = reference_cell
-            bands[environment] = {
+            curves = {
                 cell.agent: _compute_difference_band(opened, cell, reference_cell, band, column)
                 for cell in compared_cells
             }
+            if any(curve.replications for curve in curves.values()):
+                references[environment] = reference_cell
+                bands[environment] = curves
+            else:
+                missing[environment] = _UNFINISHED
+    if not bands and _UNFINISHED in missing.values():
+        raise RunFolderError(f"there is nothing to draw: {_UNFINISHED}")
     if not bands:
         raise NotLogged("there is no difference to draw: no environment has two of the agents")
     replications = max(curve.replications for curves in bands.values() for curve in curves.values())
-    if not replications:
-        raise RunFolderError("there is nothing to draw: no replication is finished by two agents yet")
 
     grid = Grid.of(list(bands), opened.agent_labels)
     for environment, panel in grid.panels.items():

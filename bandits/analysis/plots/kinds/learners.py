@@ -53,7 +53,9 @@ def draw_learners(
     require_replications(replications)
 
     labels = selection.colour_order
-    groups = group_by_environment(cells)
+    finished = {cell.environment for cell in cells if len(values[cell.key])}
+    missing = {cell.environment: "no replication is finished yet" for cell in cells if cell.environment not in finished}
+    groups = group_by_environment([cell for cell in cells if cell.environment in finished])
     grid = Grid.of(list(groups), selection.agent_labels)
     for environment, group in groups.items():
         panel = grid.panels[environment]
@@ -67,7 +69,7 @@ def draw_learners(
             panel.set_ylim(bottom=min(0, 1.04 * panel.dataLim.ymin))
         grid.head(environment)
     title = format_band_title(f"regret of each learner{format_round(cells, at)}", band, replications, "bars")
-    return grid.finish(title)
+    return grid.finish(title, missing=missing)
 
 
 def draw_learner_curves(

@@ -10,6 +10,7 @@ from ....errors import NotLogged
 from ....text.labels import add_prefix
 from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
+from ...results.trials.search import has_too_many_pairs
 from ...results.trials.variants import Variant
 from ...statistics.comparison import Gain, gains_over, reference_of
 from ..figure import Figure
@@ -40,7 +41,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
     Raises:
         NotLogged: The run has no reference.
     """
-    tasks = _collect_panels(opened)
+    tasks = {} if has_too_many_pairs(opened) else _collect_panels(opened)
     if not tasks:
         raise NotLogged("this run has no reference variant to compare the others with")
 

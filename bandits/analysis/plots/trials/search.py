@@ -35,15 +35,16 @@ def draw_curves(log: NeuralLog) -> Figure:
         NotLogged: The metric was logged at one step only.
     """
     metric = log.search["metric"]
-    curves = []
-    for trial in _list_drawable_trials(log):
-        rows = log.rows(trial.info)
-        rows = rows.filter(pc.equal(rows["metric"], metric)).to_pandas()
-        # Replications may log at different steps.
-        by_replication = rows.pivot(index="step", columns="replication", values="value")
-        curves.append((trial, by_replication.interpolate("index").mean(axis=1, skipna=False)))
-    if all(len(means) < 2 for _, means in curves):
+    trials = _list_drawable_trials(log)
+    tables = [rows.filter(pc.equal(rows["metric"], metric)) for rows in (log.rows(trial.info) for trial in trials)]
+    if all(len(rows["step"].unique()) < 2 for rows in tables):
         raise NotLogged(f"{metric} was logged at one step only: there is no curve to draw")
+
+    curves = []
+    for trial, rows in zip(trials, tables, strict=True):
+        # Replications may log at different steps.
+        by_replication = rows.to_pandas().pivot(index="step", columns="replication", values="value")
+        curves.append((trial, by_replication.interpolate("index").mean(axis=1, skipna=False)))
 
     figure = Figure(figsize=(8.7, 3.8), layout="constrained")
     axis = figure.subplots()
@@ -76,7 +77,9 @@ def draw_settings(log: NeuralLog) -> Figure:
         positions = _place_values(axis, [trial.settings[name] for trial in with_setting])
         for trial, x in zip(with_setting, positions, strict=True):
             axis.plot([x], [trial.mean], linestyle="", **_choose_style(trial))
-            axis.plot([x, x], [trial.low, trial.high], color=_choose_style(trial)["color"], linewidth=0.8, scaley=False)
+            if trial.replications > 1:
+                colour = _choose_style(trial)["color"]
+                axis.plot([x, x], [trial.low, trial.high], color=colour, linewidth=0.8, scaley=False)
         axis.set_xlabel(plain_text(name))
 
     for axis in axes[len(names) :]:

@@ -20,6 +20,7 @@ from .variants import TrialFacts
 
 State = Literal["finished", "stopped", "diverged", "failed", "not run"]
 STATES: tuple[State, ...] = ("finished", "stopped", "diverged", "failed", "not run")
+MAX_PAIRED_TRIALS = 30  # the report of a larger search does not test all pairs
 
 
 @dataclass(frozen=True)
@@ -55,6 +56,12 @@ class RankedTrial:
         """Return the trial as a row of plain data."""
         fields = {name: value for name, value in vars(self).items() if name != "info"}
         return {"cell": self.info.key, "trial": self.info.trial, **fields}
+
+
+def has_too_many_pairs(log: TrialRecords) -> bool:
+    """Return whether a log is a search whose report leaves out the tests: it has many trials, and no reference."""
+    trials = log.trials
+    return bool(log.search) and len(trials) > MAX_PAIRED_TRIALS and not any(trial.reference for trial in trials)
 
 
 def larger_is_better(log: TrialRecords) -> bool:
@@ -97,8 +104,7 @@ def varied_parameters(log: TrialRecords) -> list[str]:
 
 def select_settings(log: TrialRecords, trial: TrialFacts, names: list[str]) -> dict[str, Any]:
     """Return a trial's values of the named parameters, preceded by the trial's name if the search has several names."""
-    several_names = len({other.trial_name for other in log.trials}) > 1
-    settings = {"trial": trial.trial_name} if several_names else {}
+    settings = {"trial": trial.trial_name} if len(log.trial_names) > 1 else {}
     return settings | {name: trial.played[name] for name in names if name in trial.played}
 
 
