@@ -125,7 +125,7 @@ def test_constant_default_is_no_coordinate(coins):
     assert [cell.agent_parameters for cell in log.cells] == [{"wait": 1}, {"wait": 5}]
 
 
-@pytest.mark.parametrize(("values", "edges"), [([2, 5, 7], ["wait"]), ([3, 5, 7], ["wait"]), ([2, 5], [])])
+@pytest.mark.parametrize(("values", "edges"), [([2, 5, 7], ["wait"]), ([3, 5, 7], ["wait"]), ([2, 5], ["wait"])])
 def test_tuning_counts_the_default_at_the_edge(coins, tmp_path, values, edges):
     study = Experiment(name="study", environments=[coins], agents=[agent("late")], horizon=20, replications=2)
     run(study.sweep("late.wait", values), tmp_path / "run", tune=2, settings=IN_PROCESS)
