@@ -28,7 +28,7 @@ class GraphProblem(Protocol):
 class Feedback:
     """The rewards, regret and observations that an environment returns after a round.
 
-    The environment may reuse the arrays in the next round: copy what you keep.
+    An environment may reuse the arrays in the next round, because a user's agent gets copies.
 
     Attributes:
         reward: Reward of the action in each replication, shape (B,), or (N, B) for N learners.

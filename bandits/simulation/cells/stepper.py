@@ -14,16 +14,16 @@ from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import Streams
 from ...protocol import Agent, Environment, IntArray
 from ..cell import Cell
-from ..checking.observation_checks import guard_step
 from ..checking.overrides import check_overrides
 from ..checking.validation import RoundValidator
 from ..declaring.conversion import as_spec
 from ..declaring.sizes import MAX_HORIZON, MAX_REPLICATIONS, check_integer
 from ..plain.notes import warn_of_bindings
-from ..playing.loop import MIN_LANES, guard_act
+from ..playing.loop import MIN_LANES, guard_round
 from ..playing.unbatched import check_environment
 from ..recording.agent_log import SupportsPlainObjects, find_log, list_log_warnings, unwrap
 from ..recording.identification import Answers
+from ..round_copies import list_keepers
 from ..specs import Spec
 from ..wrappers.arriving_copies import ArrivingCopies
 
@@ -113,10 +113,10 @@ def step_through(
     check_overrides(unwrap(player))
     for line in list_log_warnings(player):
         warnings.warn(line, stacklevel=2)
-    return _play_rounds(live_environment, player, cell.horizon, replication)
+    return _play_rounds(live_environment, player, cell, replication)
 
 
-def _play_rounds(environment: Environment, player: Agent, horizon: int, replication: int) -> Iterator[Round]:
+def _play_rounds(environment: Environment, player: Agent, cell: Cell, replication: int) -> Iterator[Round]:
     """Play a batch as `bandits.simulation.playing.loop.play` does, and yield the rounds of its first lane."""
     problem = environment.problem
     validator = RoundValidator(problem, MIN_LANES, replication)
@@ -130,9 +130,11 @@ def _play_rounds(environment: Environment, player: Agent, horizon: int, replicat
         context = _copy_first_lane(new_context)
         return player.act(t, new_context)
 
-    act = guard_act(act_and_keep_context, environment, validator, MIN_LANES, replication)
-    step = guard_step(environment)
-    for t in range(1, horizon + 1):
+    keepers = list_keepers(cell.agent, cell.environment)
+    act, step, update = guard_round(
+        act_and_keep_context, player.update, environment, validator, MIN_LANES, replication, keepers
+    )
+    for t in range(1, cell.horizon + 1):
         action = validator.action(act(t, validator.context(environment.observe(t), last=True)))
         feedback = validator.feedback(step(t, action))
 
@@ -147,7 +149,7 @@ def _play_rounds(environment: Environment, player: Agent, horizon: int, replicat
         elif problem.has_side_observations:
             outcome["observations"] = feedback.revealed(problem, action).of_replication(0)
 
-        player.update(t, action, feedback)
+        update(t, action, feedback)
         columns = {}
         if log is not None:
             columns = {name: _copy_first_lane(values) for name, values in log(t).items()}

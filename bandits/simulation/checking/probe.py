@@ -1,10 +1,9 @@
 """Pre-run check of user-defined agents and environments for shared state, unseeded randomness and leaks.
 
 The probe plays a batch for some rounds. It then replays a few pairs of replications on their own, and gives the agent
-copies of the environment's arrays. Each pair must see and do the same in both plays. A difference means that
-replications share state, that randomness bypasses the streams, or that the agent misuses the environment's arrays. Such
-bugs give a wrong curve without an error. ``bandits verify`` finds differences that appear later, or only in the last
-bits.
+a false regret. Each pair must see and do the same in both plays. A difference means that replications share state, that
+randomness bypasses the streams, or that the agent reads the regret. Such bugs give a wrong curve without an error.
+``bandits verify`` finds differences that appear later, or only in the last bits.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ class _Recorder:
     Attributes:
         first, size: First replication of the batch, and the number of replications.
         pairs: The first replication of each pair.
-        isolated: Give the agent copies of the environment's arrays, and a false regret.
+        isolated: Give the agent a false regret.
         seconds: Time after which to end the play.
         rewards: Interval that holds the rewards, as the environment declares; None if rewards are unbounded.
     """
@@ -84,7 +83,7 @@ class _Recorder:
         if t > 1 and time.monotonic() > self._deadline:
             raise _TimeIsUp
         self._context = copy.copy(context)
-        return self._agent.act(t, copy.copy(context) if self.isolated else context)
+        return self._agent.act(t, context)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Let the agent learn.
@@ -117,7 +116,7 @@ class _Recorder:
             self._record(t, "observations", getattr(feedback, "observations", None))
 
         if self.isolated:
-            feedback = copy.deepcopy(feedback)
+            feedback = copy.copy(feedback)
             feedback.regret = 1.0 - feedback.regret  # not NaN: argmax would pick NaN, often at the best arm
         self._agent.update(t, action, feedback)
 
@@ -180,15 +179,15 @@ def probe(
         if event is None:
             continue
 
-        # Find the cause by taking back one change at a time: first the same batch again, then the pair without copies.
+        # Find the cause by taking back one change at a time: first the same batch again, then the pair with its regret.
         if _find_first_difference(batch_events, _Recorder(0, size, pairs).watch(play, rounds)):
             cause = "random"
         elif any_batch and _find_first_difference(batch_events, _Recorder(first, 2, [first]).watch(play, rounds)):
             cause = "shared"
         else:
-            cause = "misused_arrays"
+            cause = "regret"
         culprit = "environment"
-        if event.quantity in ("action", "point") or cause == "misused_arrays":
+        if event.quantity in ("action", "point") or cause == "regret":
             culprit = "agent"
         explanation = _explain_difference(cause, culprit, is_plain=culprit in plain)
         raise PlayError(f"replications {first}-{first + 1}, round {event.t}: {explanation}", t=event.t)
@@ -256,7 +255,7 @@ def _explain_difference(cause: str, party: str, *, is_plain: bool) -> str:
     """Return the message for a difference: the symptom, the likely cause and its remedy."""
     verb = "chooses" if party == "agent" else "responds"
     stream = "agent" if party == "agent" else "reward"
-    if is_plain and cause != "misused_arrays":
+    if is_plain and cause != "regret":
         symptom = f"played twice, the {party} {verb} differently"
         if cause == "shared":
             symptom = f"the {party} {verb} differently in a larger batch: replications share state"
@@ -277,7 +276,4 @@ def _explain_difference(cause: str, party: str, *, is_plain: bool) -> str:
             f"the {party} {verb} differently in a larger batch: replications share state. Index with [action, lane], "
             f"where lane = np.arange(streams.size), draw from streams.{stream}, and sum with np.einsum, not with @"
         )
-    return (
-        "the agent chooses differently when it gets copies of the environment's arrays and a false regret. Copy the "
-        "arrays that you keep, do not change them, and learn from feedback.reward"
-    )
+    return "the agent chooses differently when it gets a false regret: learn from feedback.reward"

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any, NamedTuple
 
-from ...errors import get_module, location_in
+from ...errors import PlayError, get_module, location_in
 from ...numerics.streams import STREAM_NUMBERS, Stream, Streams
 
 _KEPT_ROUNDS = 8  # few, because a frame keeps its arrays alive
@@ -32,14 +32,15 @@ class _Draw(NamedTuple):
 
 
 class RepeatedDraws:
-    """Watches the draws from some streams.
-
-    Attributes:
-        warnings: A message for each stream and distribution whose numbers were drawn twice.
-    """
+    """Watches the draws from some streams."""
 
     def __init__(self) -> None:
-        self.warnings: dict[tuple[str, str], str] = {}
+        self._first_repeat: str | None = None
+
+    def check(self) -> None:
+        """Raise `PlayError` if the same numbers were drawn twice."""
+        if self._first_repeat is not None:
+            raise PlayError(self._first_repeat)
 
     def watch(self, streams: Streams) -> Streams:
         """Let these streams report their draws, and return them."""
@@ -56,9 +57,8 @@ class RepeatedDraws:
         def draw_and_record(t: int, *arguments: Any, **keywords: Any) -> Any:
             numbers = draw(t, *arguments, **keywords)
             origin = _find_origin()
-            if t in last_draws and _is_accidental_repeat(last_draws[t], origin):
-                message = _describe_repeat(name, distribution, t, last_draws[t], origin)
-                self.warnings.setdefault((name, distribution), message)
+            if not self._first_repeat and t in last_draws and _is_accidental_repeat(last_draws[t], origin):
+                self._first_repeat = _describe_repeat(name, distribution, t, last_draws[t], origin)
 
             last_draws[t] = origin
             if len(last_draws) > _KEPT_ROUNDS:
@@ -96,5 +96,6 @@ def _describe_repeat(name: str, distribution: str, t: int, first: _Draw, second:
     locations = " and ".join(dict.fromkeys([first.location, second.location]))
     return (
         f"two calls of streams.{name}.{distribution} for round {t} return the same random numbers ({locations}). For "
-        f'independent numbers, give each draw a name: streams.{name}.substream("name").{distribution}(...)'
+        f'independent numbers, give each draw a name: streams.{name}.substream("name").{distribution}(...). '
+        "For the same numbers, keep the result of the first call"
     )

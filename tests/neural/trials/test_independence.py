@@ -82,6 +82,13 @@ def test_fixed_seed_is_reported_across_parts(bandits, tmp_path, set_seed, expect
     assert expected in bandits("show", "run").out
 
 
+def test_replications_that_a_fixed_seed_makes_equal_count_as_one(tmp_path):
+    start(declare_study(lambda batch: torch.rand((), generator=torch.manual_seed(42))), tmp_path, IN_PROCESS)
+
+    row = load(tmp_path).summary("loss").iloc[0]
+    assert row["replications"] == 1 and np.isnan([row["low"], row["high"]]).all()
+
+
 def test_seed_of_the_replication_causes_no_warning(tmp_path):
     study = declare_study(lambda batch: torch.rand((), generator=torch.manual_seed(batch.seed32)), widths=(3, 5))
 

@@ -141,16 +141,20 @@ class ChangesContext(CorrectUCB):
         return np.full(self.lane.size, t % self.n_arms)
 
 
-@pytest.mark.parametrize(
-    ("cls", "env"),
-    [
-        (ReadsRegret, ARMS),
-        (GreedyWithRegret, ARMS),
-        (ChangesContext, environment("relaxation", points=3, omegas=[1.0, 1.3, 1.7])),
-    ],
-)
-def test_agent_that_reads_regret_or_modifies_the_context_is_rejected(cls, env):
-    assert "Copy the arrays that you keep" in catch_error_message(cls, env)
+@pytest.mark.parametrize("cls", [ReadsRegret, GreedyWithRegret])
+def test_agent_that_reads_regret_is_rejected(cls):
+    assert "learn from feedback.reward" in catch_error_message(cls, ARMS)
+
+
+def test_agent_may_modify_its_context():
+    class Innocent(ChangesContext):
+        def act(self, t, context=None):
+            return super().act(t, context.copy())
+
+    env = environment("relaxation", points=3, omegas=[1.0, 1.3, 1.7])
+    logs = (simulate(env, cls, horizon=20, replications=2) for cls in (ChangesContext, Innocent))
+    changing, innocent = (log.to_pandas()["reward"].tolist() for log in logs)
+    assert changing == innocent
 
 
 class DrawsTheNoise(CorrectUCB):

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import agent, environment, fixed_budget, simulate
+from bandits.errors import PlayError
 
 MEANS = [0.3, 0.5, 0.4, 0.2]
 COINS = environment("bernoulli", means=MEANS)
@@ -60,7 +61,7 @@ def test_long_random_delays_do_not_hide_a_later_nan():
     assert "NaN" in read_warnings(env, agent(Textbook, faulty_round=190), horizon=200)
 
 
-def test_fixed_seed_that_is_used_only_after_the_probe_is_named():
+def test_fixed_seed_that_is_used_only_after_the_probe_is_refused():
     class Shock:
         n_arms = 2
 
@@ -70,7 +71,8 @@ def test_fixed_seed_that_is_used_only_after_the_probe_is_named():
         def step(self, t, arm):
             return self.rng.random() if t == 290 else 0.0, 0.0
 
-    assert "same seed" in read_warnings(Shock, "uniform", horizon=300)
+    with pytest.raises(PlayError, match="same seed"):
+        read_warnings(Shock, "uniform", horizon=300)
 
 
 class Realised:

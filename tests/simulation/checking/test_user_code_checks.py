@@ -83,9 +83,11 @@ def test_nan_for_unseen_arms_plays_as_zero_does():
         ({"levels": EDGES}, "is an adjacency matrix"),
         ({"levels": 1.0 * EDGES}, "is an adjacency matrix"),
         ({"levels": np.ones(3)}, r"expected \(3, 3\)"),
+        ({"draw": lambda self, t: np.array([self.streams.reward.normal(t) for _ in MEANS])}, "same random numbers"),
+        ({"observe": lambda self, t: self.streams.reward.normals(t, 1).fill(0)}, "same random numbers"),
     ],
 )
-def test_wrong_side_observations_are_refused(body, message):
+def test_wrong_side_observations_or_draws_are_refused(body, message):
     with pytest.raises((BadParameter, PlayError), match=message):
         play(make_variant(Ring, **body))
 
@@ -95,11 +97,9 @@ def test_wrong_side_observations_are_refused(body, message):
     [
         ({"show": lambda self, drawn, action: np.where(EDGES[:, action], drawn, 0.0)}, "is exactly 0"),
         ({"levels": 0.5 * EDGES}, "has zeros and no np.inf"),
-        ({"draw": lambda self, t: np.array([self.streams.reward.normal(t) for _ in MEANS])}, "same random numbers"),
-        ({"observe": lambda self, t: self.streams.reward.normals(t, 1).fill(0)}, "same random numbers"),
     ],
 )
-def test_suspicious_observations_or_draws_cause_a_warning(body, message):
+def test_suspicious_observations_cause_a_warning(body, message):
     with pytest.warns(UserWarning, match=message):
         play(make_variant(Ring, **body))
 

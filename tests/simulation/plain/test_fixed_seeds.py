@@ -1,22 +1,23 @@
-"""The warning of a generator that has the same seed in every replication."""
+"""Generators with a fixed seed: an agent's get streams of their replications, and an environment's are refused."""
 
 import random
-import warnings
 from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
-from bandits import environment, external_optimiser, register_agent, simulate
+from bandits import environment, external_optimiser, register_agent, simulate, step_through
+from bandits.errors import BanditsError
 
 COINS = environment("bernoulli", means=[0.3, 0.6])
 TEAM = environment("multi_agent", of=COINS, n_learners=2)
 
 
-def list_warnings(env, player, replications=3):
-    with warnings.catch_warnings(action="ignore"):
-        log = simulate(env, player, horizon=12, replications=replications)
-    return [line for line in log.cells[0].warnings if "same seed" in line]
+def play(env, player, replications=4):
+    """Return the regret of each replication."""
+    log = simulate(env, player, horizon=40, replications=replications)
+    assert not log.cells[0].warnings
+    return log.to_pandas(at=40)["regret"].tolist()
 
 
 def make_agent(make_draw):
@@ -62,11 +63,10 @@ def use_consecutive_seeds(rng, seed):
     ],
     ids=["Generator", "RandomState", "Random", "torch"],
 )
-def test_agent_with_a_fixed_seed_gets_one_warning_in_every_run(make_draw):
+def test_agent_with_a_fixed_seed_draws_other_numbers_in_each_replication(make_draw):
     player = make_agent(make_draw)
-    for _ in range(2):  # the second run needs no probe
-        (line,) = list_warnings(COINS, player)
-        assert line.startswith("Mine draws") and "argument rng" in line
+    regrets = play(COINS, player)
+    assert len(set(regrets)) > 1 and play(COINS, player, 1) == regrets[:1]
 
 
 @pytest.mark.parametrize(
@@ -80,8 +80,12 @@ def test_agent_with_a_fixed_seed_gets_one_warning_in_every_run(make_draw):
         use_consecutive_seeds,
     ],
 )
-def test_agent_with_random_numbers_of_its_replication_gets_no_warning(make_draw):
-    assert not list_warnings(COINS, make_agent(make_draw))
+def test_generator_that_depends_on_the_replication_is_left_alone(make_draw):
+    seeds = []
+    player = make_agent(lambda rng, seed: seeds.append(seed) or make_draw(rng, seed))
+    arms = [now.action for now in step_through(COINS, player, horizon=30)]
+    draw = make_draw(np.random.default_rng(seeds[0]), seeds[0])
+    assert arms == [int(draw() < 0.5) for _ in arms]
 
 
 class Fixed:
@@ -139,28 +143,51 @@ class SharedWorld(World):
         self.means = self.instance.random(2)
 
 
+class Sequence(World):
+    def begin(self, horizon):
+        self.rewards = self.noise.random(horizon)
+
+    def step(self, t, arm):
+        return self.rewards[t - 1], 0.0
+
+
+@pytest.mark.parametrize(
+    ("env", "player"),
+    [(TEAM, Fixed), (TEAM.with_parameters(arrival="cyclic"), Fixed), (TEAM, Learner), (COINS, Global)],
+    ids=["copies", "arriving copies", "learner", "global"],
+)
+def test_each_form_has_independent_replications(env, player):
+    regrets = play(env, player)
+    assert len(set(regrets)) > 1 and play(env, player, 1) == regrets[:1]
+
+
+def test_learners_that_share_a_seed_still_draw_alike():
+    class Agreeing(Learner):
+        def __init__(self, view):
+            self.rng = np.random.default_rng(7)
+
+    assert all(len(set(now.action)) == 1 for now in step_through(TEAM, Agreeing, horizon=20))
+    assert len(set(play(TEAM, Agreeing))) > 1
+
+
 @pytest.mark.parametrize(
     ("env", "player", "remedy"),
-    [
-        (COINS, Lazy, "argument rng"),
-        (TEAM, Fixed, "argument rng"),
-        (TEAM.with_parameters(arrival="cyclic"), Fixed, "argument rng"),
-        (TEAM, Learner, "view.rng"),
-        (World, "uniform", "fixed instance"),
-    ],
-    ids=["created in play", "copies", "arriving copies", "learner", "environment"],
+    [(COINS, Lazy, "create the generator in the constructor"), (World, "uniform", "argument rng.* one fixed sequence")],
+    ids=["created in play", "environment"],
 )
-def test_each_form_gets_its_remedy(env, player, remedy):
-    (line,) = list_warnings(env, player)
-    assert remedy in line
+def test_fixed_seed_that_cannot_be_replaced_is_refused_for_several_replications(env, player, remedy):
+    assert len(play(env, player, 1)) == 1
+    with pytest.raises(BanditsError, match=f"same seed in every replication.*{remedy}"):
+        play(env, player)
 
 
-def test_global_generator_and_fixed_instance_get_no_warning():
-    assert not list_warnings(COINS, Global)
-    assert not list_warnings(environment("multi_agent", of=environment(SharedWorld), n_learners=2), "uniform")
+def test_fixed_instance_and_fixed_sequence_stay_fixed():
+    assert play(environment("multi_agent", of=environment(SharedWorld), n_learners=2), "uniform") == [0] * 4
+    rewards = simulate(Sequence, "uniform", horizon=9, replications=3).to_pandas(at=9)["reward"]
+    assert rewards.tolist() == pytest.approx([np.random.default_rng(42).random(9).sum()] * 3)
 
 
-def test_optimiser_with_a_fixed_seed_gets_a_warning():
+def test_optimiser_with_a_fixed_seed_has_independent_replications():
     class Search:
         def __init__(self, box):
             self.box = box
@@ -173,15 +200,12 @@ def test_optimiser_with_a_fixed_seed_gets_a_warning():
             pass
 
     external_optimiser("fixed_search", Search)
-    assert list_warnings(environment("black_box"), "fixed_search")
+    searches = step_through(environment("black_box"), "fixed_search", horizon=1)
+    first, second = next(searches).agent.point.T
+    assert (first != second).all()
 
 
 @pytest.mark.slow
-def test_compiled_class_with_a_fixed_seed_gets_a_warning():
+def test_compiled_class_with_a_fixed_seed_plays_as_in_python():
     register_agent("compiled_fixed", compiled=True)(Fixed)
-    assert list_warnings(COINS, "compiled_fixed") == list_warnings(COINS, "compiled_fixed") != []
-
-
-def test_fixed_seed_is_harmless_in_a_single_replication():
-    player = make_agent(lambda rng, seed: np.random.default_rng(1).random)
-    assert [len(list_warnings(COINS, player, replications)) for replications in (1, 2, 1)] == [0, 1, 0]
+    assert play(COINS, "compiled_fixed") == play(COINS, Fixed)

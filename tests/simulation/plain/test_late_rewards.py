@@ -1,12 +1,14 @@
-"""Delayed rewards in plain classes: ``remembers``, the warning of a wrong pairing, and the round in ``update``."""
+"""Delayed rewards in plain classes: the attributes that ``update`` gets back, refusals, and the round in ``update``."""
 
 import warnings
 from functools import partial
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
-from bandits import Experiment, agent, environment, external_agent, register_agent, simulate, step_through
+from bandits import environment, external_agent, register_agent, simulate, step_through
+from bandits.errors import BadParameter, BanditsError, BindingWarning
 
 MEANS = [0.2, 0.7, 0.4]
 LATE = [{"delay": 3}, {"delay": [0, 2, 7]}, {"batch_every": 4}, {"delay": 2, "missing": 0.3}, {"window": 2}]
@@ -125,6 +127,10 @@ class Restless:
         self.arm = int(reward < 0)
 
 
+class Latest(Keeping):
+    remembers = ()
+
+
 class WithOwnData(Keeping):
     remembers = "all its rewards"
 
@@ -134,41 +140,69 @@ def make_linear(**arrivals):
 
 
 @pytest.mark.parametrize("arrivals", [{"delay": 1}, {"batch_every": 3}, {"delay": "exponential:2"}], ids=str)
-def test_update_without_the_context_gets_a_warning_if_rewards_are_late(arrivals):
-    assert "Give update the argument chosen_features" in play(make_linear(**arrivals), Keeping)[1]
+@pytest.mark.parametrize("player", [Keeping, WithOwnData])
+def test_update_gets_back_what_the_choice_has_set(player, arrivals):
+    assert play(make_linear(**arrivals), player) == play(make_linear(**arrivals), Asking)
 
 
-def test_own_data_under_the_name_remembers_declare_nothing():
-    regrets, stored = play(make_linear(delay=2), WithOwnData)
-    assert regrets == play(make_linear(delay=2), Keeping)[0]
-    assert "later choice" in stored and "not restored" not in stored
+def test_run_says_once_what_it_restores():
+    with pytest.warns(BindingWarning) as notes:
+        simulate([make_linear(delay=2), make_linear(delay=3)], Keeping, horizon=9, replications=3)
+    (note,) = notes
+    assert "Keeping: with a late reward, update gets x as the rewarded choice has set" in str(note.message)
 
 
-@pytest.mark.parametrize("player", [KeepsArm, KeepsArmInBase, KeepsArmInMethod, KeepsArmInList])
-def test_update_without_the_arm_gets_a_warning_whose_remedies_agree(player):
-    def update(self, arm, reward):
-        self.total[arm] += reward
+def learn_from_arm(self, arm, reward):
+    self.total[arm] += reward
 
+
+@pytest.mark.parametrize("player", [KeepsArm, KeepsArmInBase, KeepsArmInMethod])
+def test_update_without_the_arm_equals_one_that_takes_it(player):
     env = environment("bernoulli", means=MEANS, delay=2)
-    wrong, stored = play(env, player)
-    assert "Give update the argument arm, or list the attributes that select_arm sets" in stored
-    right, _ = play(env, type("Told", (player,), {"update": update}))
-    listed = ["arms" if player is KeepsArmInList else "arm"]
-    assert play(env, type("Listing", (player,), {"remembers": listed})) == (right, "")
-    assert wrong != right
+    assert play(env, player) == play(env, type("Told", (player,), {"update": learn_from_arm}))
+
+
+def test_list_of_choices_is_refused_with_remedies_that_agree():
+    env = environment("bernoulli", means=MEANS, delay=2)
+    with pytest.raises(BadParameter, match=r"latest entry of KeepsArmInList.arms .* the argument arm"):
+        play(env, KeepsArmInList)
+    assert play(env, type("Told", (KeepsArmInList,), {"update": learn_from_arm})) == play(env, KeepsArm)
 
 
 @pytest.mark.parametrize(
     ("base", "kept", "name"), [(Queueing, [], "queue"), (Keeping, ["x"], "weights")], ids=["queue", "sums"]
 )
-def test_remembered_attribute_that_update_changes_is_named_with_a_right_remedy(base, kept, name):
+def test_declaration_that_would_lose_rewards_is_refused(base, kept, name):
     env = make_linear(delay=3)
-    stored = play(env, type("Listing", (base,), {"remembers": [*kept, name]}))[1]
-    assert stored.count("remove") == 1 and f"If '{name}' is a queue or a running sum, remove it" in stored
+    with pytest.raises(BadParameter, match=f"lists '{name}', but update builds on .* remove it"):
+        play(env, type("Listing", (base,), {"remembers": [*kept, name]}))
     assert play(env, type("Mended", (base,), {"remembers": kept})) == play(env, Asking)
 
 
-def test_advice_keeps_a_value_that_only_prepares_the_next_choice():
+def test_misspelt_declaration_is_refused():
+    with pytest.raises(BadParameter, match="lists 'xx', which no method uses"):
+        play(make_linear(delay=2), type("Misspelt", (Keeping,), {"remembers": ("xx",)}))
+
+
+def test_undeclared_queue_plays_only_while_rewards_keep_their_order():
+    undeclared = type("Undeclared", (Queueing,), {"remembers": None})
+    assert play(make_linear(delay=3), undeclared) == play(make_linear(delay=3), Asking)
+    for arrivals in {"delay": [1, 4]}, {"missing": 0.2}:
+        with pytest.raises(BadParameter, match=r"first entry of Undeclared.queue"):
+            play(make_linear(**arrivals), undeclared)
+
+
+def test_change_that_the_code_does_not_show_stops_the_run():
+    class Scaling(Keeping):
+        def update(self, arm, reward):
+            self.learn(self.x, reward)
+            np.negative(self.x, self.x)
+
+    with pytest.raises(BanditsError, match=r"both the choice and update change Scaling.x"):
+        play(make_linear(delay=2), Scaling)
+
+
+def test_declared_value_may_prepare_the_next_choice():
     class Late:
         remembers = ("p",)
 
@@ -193,9 +227,7 @@ def test_advice_keeps_a_value_that_only_prepares_the_next_choice():
             self.p = self.weights / self.weights.sum()
 
     env = environment("bernoulli", means=MEANS, delay=5)
-    regret, stored = play(env, Early)
-    assert play(env, Late) == (regret, "")
-    assert "If 'p' only prepares the next choice" in stored and "the class is right" in stored
+    assert play(env, Late) == play(env, Early)
 
 
 def test_update_may_discard_a_remembered_array():
@@ -209,30 +241,6 @@ def test_update_may_discard_a_remembered_array():
             self.x = None
 
     assert play(make_linear(delay=3), Discarding) == play(make_linear(delay=3), Asking)
-
-
-def test_fixed_features_need_no_warning_only_if_update_looks_up_its_arm():
-    class LookingUp(Keeping):
-        def select_arm(self, arm_features):
-            self.rows = arm_features
-            return super().select_arm(arm_features)
-
-        def update(self, arm, reward):
-            self.learn(self.rows[arm], reward)
-
-    class NotingArm(Keeping):
-        def select_arm(self, arm_features):
-            self.row = arm_features[0]
-            return 0
-
-        def update(self, arm, reward):
-            self.last = arm
-            self.learn(self.row, reward)
-
-    fixed = environment("linear", features=[[1, 0], [0, 1], [0.6, 0.8]], delay=3)
-    assert play(fixed, LookingUp) == play(fixed, Asking)
-    for env, player in (fixed, Keeping), (fixed, NotingArm), (make_linear(delay=3), LookingUp):
-        assert "later choice" in play(env, player)[1]
 
 
 @pytest.mark.parametrize(
@@ -249,13 +257,13 @@ def test_right_pairing_gets_no_warning(player, arrivals):
 @pytest.mark.parametrize("arrivals", LATE[:-1], ids=str)
 def test_remembered_features_equal_those_that_the_engine_passes(arrivals):
     env = make_linear(**arrivals)
-    assert play(env, Remembering)[0] == play(env, Asking)[0] != play(env, Keeping)[0]
+    assert play(env, Remembering)[0] == play(env, Asking)[0] != play(env, Latest)[0]
 
 
 @pytest.mark.parametrize("arrival", ["all", pytest.param("random", marks=pytest.mark.slow)])
 def test_independent_copies_remember(arrival):
     env = environment("multi_agent", of=make_linear(), n_learners=2, arrival=arrival, delay=[1, 4])
-    assert play(env, Remembering)[0] == play(env, Asking)[0] != play(env, Keeping)[0]
+    assert play(env, Remembering)[0] == play(env, Keeping)[0] == play(env, Asking)[0] != play(env, Latest)[0]
 
 
 @pytest.mark.slow
@@ -297,14 +305,14 @@ class Auditor:
 
 @pytest.mark.parametrize("arrivals", LATE, ids=str)
 def test_attributes_of_any_type_are_lent_to_the_update_of_their_play(arrivals):
-    with pytest.warns(UserWarning, match="changes 'next_arm'"):
-        *_, last = step_through(environment("bernoulli", means=MEANS, **arrivals), Auditor, horizon=40)
+    *_, last = step_through(environment("bernoulli", means=MEANS, **arrivals), Auditor, horizon=40)
     assert last.agent.updates > 15
 
 
-def test_learner_remembers():
+@pytest.mark.parametrize("declared", [("chosen",), None])
+def test_learner_remembers(declared):
     class Learner:
-        remembers = ("chosen",)
+        remembers = declared
 
         def __init__(self, view):
             self.number = view.number
@@ -341,47 +349,83 @@ def test_each_position_of_a_late_slate_gets_the_values_of_its_round():
     assert last.agent.ages == [3] * 6
 
 
-def compute_key(player, release=None, **arrivals):
-    study = Experiment(
-        name="s", environments=[make_linear(**arrivals)], agents=[player], horizon=9, replications=2, release=release
+def make_from_methods(n_features):
+    inner = Keeping(n_features)
+    return SimpleNamespace(select_arm=inner.select_arm, update=inner.update)
+
+
+def make_from_lambdas(n_features):
+    inner = Keeping(n_features)
+    return SimpleNamespace(
+        select_arm=lambda arm_features: inner.select_arm(arm_features), update=lambda reward: inner.update(0, reward)
     )
-    with warnings.catch_warnings(action="ignore"):
-        return study.cells()[0].key
+
+
+def make_from_closures(n_features):
+    inner, x = Keeping(n_features), None
+
+    def select_arm(arm_features):
+        nonlocal x
+        arm = (arm_features @ inner.weights).argmax()
+        x = arm_features[arm]
+        return arm
+
+    return SimpleNamespace(select_arm=select_arm, update=lambda reward: inner.learn(x, reward))
 
 
 @pytest.mark.parametrize(
-    ("remembers", "arrivals", "is_new"),
+    "make",
     [
-        (("x",), {"delay": 1}, True),
-        (("x",), {"batch_every": 2}, True),
-        (("x",), {}, False),
-        (("x",), {"missing": 0.2}, False),
-        ((), {"delay": 1}, False),
-        ("all its rewards", {"delay": 1}, False),
-        (7, {"delay": 1}, False),
+        partial(Remembering),
+        lambda n_features: Remembering(n_features),
+        make_from_methods,
+        make_from_lambdas,
+        make_from_closures,
     ],
 )
-def test_only_cells_that_restore_attributes_get_a_new_key(remembers, arrivals, is_new):
-    register_agent("mine")(type("Mine", (Keeping,), {"remembers": remembers}))
-    assert (compute_key(agent("mine"), **arrivals) != compute_key(agent("mine"), "0.14.0", **arrivals)) == is_new
+def test_object_of_a_factory_gets_back_its_choice(make):
+    external_agent("made", make)
+    assert play(make_linear(delay=2), "made") == play(make_linear(delay=2), Asking)
 
 
-@pytest.mark.parametrize("cause", ["pin", "factory", "misspelt"])
-def test_attribute_that_is_not_restored_keeps_the_numbers_and_is_named(cause):
-    external_agent("made", lambda n_features: Remembering(n_features))
-    players = {
-        "pin": agent(Remembering).pin("0.14.0"),
-        "factory": "made",
-        "misspelt": type("Misspelt", (Keeping,), {"remembers": ("xx",)}),
-    }
-    regrets, stored = play(make_linear(delay=2), players[cause])
-    assert regrets == play(make_linear(delay=2), Keeping)[0]
-    assert "remembers is not restored" in stored
+class OnArrays:
+    """Keeps its arm for three rounds, so a choice builds on the one before."""
+
+    def __init__(self, problem, streams):
+        self.total = np.zeros((problem.n_arms, streams.size))
+        self.lanes = np.arange(streams.size)
+
+    def act(self, t, context=None):
+        if t % 3 == 1:
+            self.arm = self.total.argmin(axis=0)
+        return self.arm
+
+    def update(self, t, action, feedback):
+        self.total[self.arm, self.lanes] += feedback.reward + 0.1
 
 
-def test_partial_of_a_class_remembers():
-    external_agent("partly", partial(Remembering))
-    assert play(make_linear(delay=2), "partly") == play(make_linear(delay=2), Asking)
+class ToldOnArrays(OnArrays):
+    def update(self, t, action, feedback):
+        self.total[action, self.lanes] += feedback.reward + 0.1
+
+
+@pytest.mark.parametrize("arrivals", LATE, ids=str)
+def test_class_on_arrays_gets_back_its_arrays(arrivals):
+    env = environment("bernoulli", means=MEANS, **arrivals)
+    assert play(env, OnArrays) == play(env, ToldOnArrays)
+
+
+def test_number_that_a_class_on_arrays_sets_for_update_is_refused():
+    class Cooling(ToldOnArrays):
+        def act(self, t, context=None):
+            self.rate = 1 / t
+            return super().act(t)
+
+        def update(self, t, action, feedback):
+            self.total[action, self.lanes] += self.rate * feedback.reward
+
+    with pytest.raises(BanditsError, match=r"act changes Cooling.rate for update"):
+        play(environment("bernoulli", means=MEANS, delay=2), Cooling)
 
 
 @pytest.mark.parametrize(

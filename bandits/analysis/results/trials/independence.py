@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections import defaultdict
 from typing import Any
 
 import numpy as np
@@ -13,9 +12,8 @@ from ....registry import find
 from ....text.wording import join_first_names
 from ...statistics.direction import metric_goal
 from .records import TrialRecords
+from .shared_seeds import find_shared_seed
 from .variants import TrialFacts
-
-_GENERATORS = {"torch": "torch's seed {}", "numpy": "NumPy's global seed", "python": "the seed of Python's random"}
 
 
 def list_dependence_notes(log: TrialRecords) -> list[str]:
@@ -60,10 +58,10 @@ def _diagnose_trial(log: TrialRecords, folder: RunFolder, trial: TrialFacts) -> 
     if not any("batches" in part for part in parts):  # a search over a function or a command
         return None
 
-    if seed := next(_find_shared_seeds(parts), None):
+    if seed := find_shared_seed(folder, trial.key):
         return (
-            f"share {seed}, so intervals and tests leave out that randomness. Remove the fixed seed, or use "
-            "batch.seed32, as in TrainingArguments(seed=batch.seed32)."
+            f"share {seed}, so intervals and tests leave out that randomness, and equal results count as one. Remove "
+            "the fixed seed, or use batch.seed32, as in TrainingArguments(seed=batch.seed32)."
         )
     if trial.control:  # often a constant
         return None
@@ -94,14 +92,6 @@ def _diagnose_weights(folder: RunFolder, trial: TrialFacts) -> str | None:
 
 def _read_metadata(folder: RunFolder, trial: TrialFacts) -> list[dict[str, Any]]:
     return [folder.read_part_metadata(part) for part in folder.unopened_parts(trial.key)]
-
-
-def _find_shared_seeds(parts: Sequence[Mapping[str, Any]]) -> Iterator[str]:
-    """Yield the name of each seed that two batches have used."""
-    batches = {first: seeds for part in parts for first, seeds in part.get("seeds", {}).items()}
-    for generator, description in _GENERATORS.items():
-        uses = Counter(seed for seeds in batches.values() for seed in seeds.get(generator, ()))
-        yield from (description.format(seed) for seed, n_batches in uses.items() if n_batches > 1)
 
 
 def _read_curves(log: TrialRecords, trial: TrialFacts) -> dict[str, dict[int, bytes]]:
