@@ -53,5 +53,6 @@ def find_arm_labels(environment: Spec) -> Labels | None:
     """Return the labels of an environment's arms, which may come from its table; None if there are none."""
     with suppress(BanditsError, AttributeError):  # the constructor of the layer reports a faulty environment
         if names := environment.build(Streams(0, 2)).problem.arm_names:
-            return to_distinct_labels(names)
+            labels = to_distinct_labels(names)
+            return environment.arm_labels if labels == environment.arm_labels else labels  # may be an `UnnamedIndex`
     return environment.arm_labels

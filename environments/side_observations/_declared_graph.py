@@ -1,4 +1,4 @@
-"""Declaration of a feedback graph with the probabilities of its edges, and warnings of input with two readings."""
+"""Declaration of a feedback graph with the probabilities of its edges, and the refusal of input with two readings."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ import numpy as np
 
 from bandits.io.graphs.adjacency_lists import describe_adjacency_lists
 from bandits.io.graphs.graph import Nodes
-from bandits.labels.input_notes import get_note, warn_and_note
+from bandits.labels.input_notes import get_note
 from bandits.labels.record import keep_record
 from bandits.network.edges import Edges, matrix_to_edges, pairs_to_edges
 
-from .._node_order import BY_LABELS
+from .._node_order import REMEDY
 from .._probabilities import check_matrix_order, follow_new_graph, is_matrix, store_probabilities
 from ._given_graph import MAX_ARMS, MEANINGS, Names, resolve_with_labels
 from ._topologies import build_listed_edges
@@ -29,34 +29,32 @@ def resolve(
 ) -> dict[str, Any]:
     """Return the values of `resolve_with_labels`, as a class's ``resolve``. The specification keeps the labels."""
     parameters = follow_new_graph(parameters, "graph", "edge_probability")
-    warn_of_adjacency_lists(parameters, partial(_count_arms, parameters))
+    refuse_adjacency_lists(parameters, partial(_count_arms, parameters))
     resolved = keep_record(resolve_with_labels(parameters, meanings, for_layer=for_layer, inner_labels=inner_labels))
-    warn_of_matrices_in_turn(parameters)
+    refuse_matrices_in_turn(parameters)
     return store_edge_probability(resolved, resolved.get("arm_names"), _count_arms(resolved))
 
 
-def warn_of_adjacency_lists(parameters: Mapping[str, Any], count_arms: Callable[[], int | None]) -> None:
-    """Warn of each graph that may be adjacency lists. ``count_arms`` returns None if the graph decides the number."""
+def refuse_adjacency_lists(parameters: Mapping[str, Any], count_arms: Callable[[], int | None]) -> None:
+    """Refuse a graph that may be adjacency lists. ``count_arms`` returns None if the graph decides the number."""
     name, graphs = _list_graphs(parameters)
-    if parameters.get("edge_sd") is not None or "warning" in get_note(name):
+    if parameters.get("edge_sd") is not None:
         return
     means = parameters.get("means")
     names = parameters.get("arm_names", means if isinstance(means, Mapping) else None)
     for graph in graphs:
         message = describe_adjacency_lists(name, graph, names, has_cliques=parameters.get("weights") is None)
         if message and count_arms() in (None, len(graph)):
-            warn_and_note(name, message)
+            raise ValueError(message)
 
 
-def warn_of_matrices_in_turn(parameters: Mapping[str, Any]) -> None:
-    """Warn of a matrix without labels among ``graphs``, if another graph lists its nodes in an order of its own."""
+def refuse_matrices_in_turn(parameters: Mapping[str, Any]) -> None:
+    """Refuse a matrix without labels among ``graphs``, if another graph lists its nodes in an order of its own."""
     n_arms = len(get_note("graphs").get("node_order", ()))
     shapes = [getattr(graph, "shape", ()) for graph in _list_graphs(parameters)[1] if not hasattr(graph, "columns")]
     if (n_arms, n_arms) in shapes:
-        warn_and_note(
-            "graphs",
-            "graphs has a matrix without labels, which is read in the order of the arms, and a graph whose nodes have "
-            f"another order. To be sure, pass {BY_LABELS}.",
+        raise ValueError(
+            f"graphs has a matrix without labels, beside a graph whose nodes have another order than the arms. {REMEDY}"
         )
 
 

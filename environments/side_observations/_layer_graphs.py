@@ -34,7 +34,7 @@ from .._probabilities import follow_new_graph, is_graph_source
 from ..stochastic._arms import Arms
 from ..stochastic.arms import AnyArms
 from ._adjacency import check_adjacency, has_adjacency_of_round
-from ._declared_graph import store_edge_probability, warn_of_adjacency_lists, warn_of_matrices_in_turn
+from ._declared_graph import refuse_adjacency_lists, refuse_matrices_in_turn, store_edge_probability
 from ._feedback_graph import Graphs, build_graphs, get_matrix_rows, has_random_graph, warn_of_unobserved_arms
 from ._given_graph import BuiltIn, resolve_with_labels
 from ._layer_names import fit_to_arms, follow_labels, number_listed_arms
@@ -57,10 +57,10 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Replace a file, matrix or object by its edges, between the positions of the inner environment's arms."""
     labels = parameters["of"].arm_labels if "of" in parameters else None
     parameters = follow_new_graph(parameters, "graph", "edge_probability")
-    warn_of_adjacency_lists(parameters, partial(_count_inner_arms, parameters))
+    refuse_adjacency_lists(parameters, partial(_count_inner_arms, parameters))
     arguments = keep_record(number_listed_arms(parameters, get_record(), labels))
     arguments = _store_edges(arguments)
-    warn_of_matrices_in_turn(parameters)
+    refuse_matrices_in_turn(parameters)
 
     names = arguments.get("arm_names")
     n_arms = None

@@ -1,8 +1,6 @@
 """Graphs with two readings: adjacency lists, and probabilities whose nodes may have another order."""
 
 import itertools
-import json
-import re
 
 import networkx as nx
 import numpy as np
@@ -10,7 +8,7 @@ import pandas as pd
 import pytest
 from scipy.io import mmwrite
 
-from bandits import environment, simulate
+from bandits import environment
 from bandits.environments import GaussianSideObservations
 from bandits.errors import BadParameter
 from bandits.numerics.streams import Streams
@@ -46,48 +44,49 @@ def get_probabilities(played):
 
 
 @each_setting
-def test_adjacency_lists_keep_their_reading_and_both_remedies_work(name):
+def test_adjacency_lists_are_refused_and_both_remedies_work(name):
     rows = [[(node - 1) % 6, (node + 1) % 6] for node in range(6)]
 
-    with pytest.warns(UserWarning, match="adjacency lists") as caught:
-        as_edges = get_probabilities(declare(name, rows))
+    with pytest.raises(BadParameter, match="may be adjacency lists or edges"):
+        get_probabilities(declare(name, rows))
 
-    assert len(caught) == 1
-    assert np.array_equal(as_edges, nx.to_numpy_array(nx.Graph(rows), range(6)))
+    as_edges = nx.to_numpy_array(nx.Graph(rows), range(6))
     assert np.array_equal(get_probabilities(declare(name, pd.DataFrame(rows))), as_edges)
     assert np.array_equal(get_probabilities(declare(name, dict(enumerate(rows)))), nx.to_numpy_array(nx.cycle_graph(6)))
 
 
-def test_remedy_for_cliques_keeps_the_graph():
+def test_remedy_for_cliques_gives_the_cliques():
     rows = [list(GRAPH[node]) for node in range(6)]
-    with pytest.warns(UserWarning, match="read as cliques"):
-        spec = declare("graph_feedback", rows)
+    with pytest.raises(BadParameter, match="adjacency lists or cliques"):
+        get_probabilities(declare("graph_feedback", rows))
 
     pairs = [pair for row in rows for pair in itertools.combinations(row, 2)]
 
-    assert np.array_equal(get_probabilities(declare("graph_feedback", pairs)), get_probabilities(spec))
+    assert get_probabilities(declare("graph_feedback", pairs)).sum() == 2 * len(set(map(frozenset, pairs)))
 
 
-def test_warning_stays_with_the_run_until_the_graph_is_changed():
-    with pytest.warns(UserWarning, match=r"dict\(zip\(names, rows\)\)"):
-        spec = declare("multi_agent", [[*row] for row in ("be", "ac", "bd", "ce", "da")], learner_names=[*"abcde"])
-    stored = Spec.from_json("environment", json.loads(json.dumps(spec.with_parameters(loss=0.1).as_json())))
+def test_remedy_for_named_adjacency_lists_has_the_names():
+    spec = declare("multi_agent", [[*row] for row in ("be", "ac", "bd", "ce", "da")], learner_names=[*"abcde"])
 
-    assert "adjacency lists" in str(simulate(stored, "uniform", horizon=2, replications=2))
-    assert not spec.with_parameters(network="ring").input_notes
+    with pytest.raises(BadParameter, match=r"dict\(zip\(names, rows\)\)"):
+        spec.build(Streams(0, 2))
+
+
+@each_setting
+def test_asymmetric_matrix_as_a_dict_is_refused(name):
+    matrix = pd.DataFrame(np.triu(np.ones((6, 6))))
+
+    with pytest.raises(BadParameter, match="may be its rows or its columns"):
+        get_probabilities(declare(name, matrix.to_dict()))
 
 
 @each_setting
 @pytest.mark.parametrize("convert", [nx.to_numpy_array, nx.to_scipy_sparse_array])
-def test_matrix_in_the_order_of_networkx_is_refused_unless_pinned(name, convert):
-    spec = declare(name, GRAPH, convert(GRAPH), weights="ignore")
+def test_matrix_in_the_order_of_networkx_is_refused(name, convert):
+    with pytest.raises(BadParameter, match="zeros show the graph's own order"):
+        declare(name, GRAPH, convert(GRAPH), weights="ignore").build(Streams(0, 2))
 
-    with pytest.raises(BadParameter, match="zeros show the graph's own order") as refusal:
-        spec.build(Streams(0, 2))
-
-    assert np.array_equal(get_probabilities(spec.pin("0.11.0")), nx.to_numpy_array(GRAPH) * (MATRIX > 0))
-    for call in re.search(r"Pass (\S+), .*, or (.*)\.", str(refusal.value)).groups():
-        remedy = eval(call, {"networkx": nx, "G": GRAPH})
+    for remedy in (GRAPH, nx.to_pandas_adjacency(GRAPH), convert(GRAPH, nodelist=range(6))):
         assert np.array_equal(get_probabilities(declare(name, GRAPH, remedy, weights="ignore")), MATRIX)
 
 
@@ -99,20 +98,22 @@ def test_order_is_checked_when_a_sweep_adds_the_matrix():
 
 
 @each_setting
-def test_order_that_zeros_cannot_tell_gets_a_warning(name):
+def test_order_that_zeros_cannot_tell_is_refused(name):
     complete = nx.complete_graph(list(GRAPH))
     declare(name, complete, 0.3 * nx.to_numpy_array(complete)).build(Streams(0, 2))  # the order has no effect
-    declare(name, complete, pd.DataFrame(MATRIX)).build(Streams(0, 2))
+    assert np.array_equal(get_probabilities(declare(name, complete, pd.DataFrame(MATRIX))), MATRIX)
 
-    with pytest.warns(UserWarning, match="it has no labels"):
-        declare(name, complete, MATRIX)
-    with pytest.warns(UserWarning, match="has the degrees of the graph"):
-        declare(name, MATRIX > 0, nx.to_numpy_array(GRAPH))
+    with pytest.raises(BadParameter, match="has no labels"):
+        declare(name, complete, MATRIX).build(Streams(0, 2))
+    with pytest.raises(BadParameter, match="has the degrees of the graph"):
+        declare(name, MATRIX > 0, nx.to_numpy_array(GRAPH)).build(Streams(0, 2))
 
 
-def test_matrix_among_graphs_in_turn_gets_a_warning():
-    with pytest.warns(UserWarning, match="a matrix without labels"):
-        environment("graph_feedback", of=INNER, graphs=[GRAPH, nx.to_numpy_array(GRAPH)], weights="ignore")
+def test_matrix_among_graphs_in_turn_is_refused():
+    spec = environment("graph_feedback", of=INNER, graphs=[GRAPH, nx.to_numpy_array(GRAPH)], weights="ignore")
+
+    with pytest.raises(BadParameter, match="a matrix without labels"):
+        spec.build(Streams(0, 2))
 
 
 @each_setting

@@ -132,20 +132,22 @@ def test_names_that_overlap_in_part_are_refused_with_the_difference(name, parame
 
 
 @pytest.mark.parametrize(
-    ("name", "parameters", "stored", "expected"),
+    ("name", "parameters"),
     [
-        ("gaussian", {"means": MEANS, "sd": SD.rename(str.upper)}, "sd", SD.tolist()),
-        ("graph_feedback", {"of": ARMS, "graph": nx.star_graph("wxyz")}, "graph", [[0, 1], [0, 2], [0, 3]]),
-        ("gaussian_side_observations", {"means": MEANS, "graph": nx.star_graph("wxyz")}, "means", MEANS.tolist()),
+        ("gaussian", {"means": MEANS, "sd": SD.rename(str.upper)}),
+        ("gaussian", {"means": MEANS, "sd": MEANS.rename({"a": "A", "c": "C"})}),
+        ("graph_feedback", {"of": ARMS, "graph": nx.star_graph("wxyz")}),
+        ("gaussian_side_observations", {"means": MEANS, "graph": nx.star_graph("wxyz")}),
     ],
 )
-def test_sets_without_a_common_name_go_by_position_with_one_note(name, parameters, stored, expected):
-    with pytest.warns(UserWarning, match="no name in common, and are matched by position") as notes:
-        spec = environment(name, **parameters)
+def test_several_other_names_are_refused(name, parameters):
+    with pytest.raises(BadParameter, match=r"lacks .* instead: .* or no names to match it by position"):
+        build(environment(name, **parameters))
 
-    build(spec.named("copy"))  # a second note would fail the test
-    assert len(notes) == 1
-    assert spec.parameters[stored] == expected
+
+@pytest.mark.parametrize("labels", [["d", "b", "A", "c"], [1, 2, 3, 4], ["sd1", "sd2", "sd3", "sd4"]])
+def test_one_renamed_label_and_a_numbering_go_by_position(labels):
+    assert environment("gaussian", means=MEANS, sd=SD.set_axis(labels)).parameters["sd"] == SD.tolist()
 
 
 def test_numbers_in_a_plain_list_are_positions_unless_they_can_only_be_names():
@@ -172,16 +174,50 @@ def test_numbers_written_as_text_are_names():
     assert list_edges(environment("graph_feedback", of=arms, graph=[("0", "1")])) == [(1, 2)]
 
 
-def test_shuffled_default_index_gets_a_note():
-    shuffled = SD.set_axis([2, 0, 1, 3])
+SORTED = pd.Series([0.1, 0.5, 0.9, 0.4]).sort_values(ascending=False)  # the index is 2, 1, 3, 0
+STAR = nx.star_graph(3)
+LEVELS = {0: 1.0, 1: 2.0, 2: 3.0, 3: 4.0}
+PLAIN_ARMS = environment("gaussian", means=[1, 2, 3, 4])
 
-    with pytest.warns(UserWarning, match="are matched by index"):
-        by_index = environment("gaussian", means=MEANS.reset_index(drop=True), sd=shuffled)
-    with pytest.warns(UserWarning, match="but the arms have none"):
-        by_position = environment("structured", of="gaussian(means=[1, 2, 3, 4])", positions=shuffled)
 
-    assert by_index.parameters["sd"] == [2.0, 1.5, 0.5, 1.0]
-    assert by_position.parameters["positions"] == SD.tolist()
+@pytest.mark.parametrize(
+    ("declare", "parameter", "by_index", "by_position"),
+    [
+        (lambda values: environment("gaussian", means=values, sd=LEVELS), "sd", 3.0, 1.0),
+        (lambda values: environment("gaussian", means=LEVELS, sd=values), "sd", 0.1, 0.9),
+        (lambda values: environment("structured", of=PLAIN_ARMS, positions=values), "positions", 0.1, 0.9),
+        (lambda values: environment("gaussian_side_observations", means=values, graph=STAR), "means", 0.1, 0.9),
+        (lambda values: add_layer("graph_feedback", values, graph=STAR), "graph", [0, 3], [0, 1]),
+        (lambda values: add_layer("structured", values, positions=LEVELS), "positions", 3.0, 1.0),
+    ],
+)
+def test_leftover_index_is_refused_and_both_remedies_work(declare, parameter, by_index, by_position):
+    with pytest.raises(BadParameter, match="left over from sorting"):
+        build(declare(SORTED))
+
+    for values, expected in ((SORTED.rename_axis("arm"), by_index), (SORTED.to_numpy(), by_position)):
+        spec = declare(values).named("copy")
+        build(spec)
+        assert spec.parameters[parameter][0] == expected
+
+
+def add_layer(name, means, **parameters):
+    return environment(name, of=environment("gaussian", means=means), **parameters)
+
+
+def test_index_in_the_order_of_the_graph_is_no_leftover():
+    graph = nx.path_graph([2, 1, 3, 0])
+
+    assert environment("gaussian_side_observations", means=SORTED, graph=graph).parameters["means"][0] == 0.1
+
+
+@pytest.mark.parametrize("form", [lambda frame: frame, lambda frame: frame.set_index("arm")])
+def test_rows_that_are_headed_arm_are_the_arms(form):
+    means = form(pd.DataFrame({"arm": list("abc"), "north": [0.1, 0.5, 0.7], "south": [0.9, 0.2, 0.3]}))
+
+    spec = environment("collaborative", means=means, n_learners=6)
+
+    assert (spec.parameters["means"], spec.arm_labels) == ([[0.1, 0.5, 0.7], [0.9, 0.2, 0.3]], ("a", "b", "c"))
 
 
 @pytest.mark.parametrize("tree", [nx.star_graph(3), nx.star_graph(3).edges, nx.star_graph([1, 2, 3, 4])])

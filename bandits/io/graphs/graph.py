@@ -11,7 +11,6 @@ from typing import Any, Literal
 
 import numpy as np
 
-from ...errors import warn_at_caller
 from ...labels.matching import find_merged_names, make_number_labels, sort_labels, to_names
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...text.wording import count
@@ -136,10 +135,13 @@ def from_labelled_edges(
     return graph.with_source_order(distinct) if graph.lists_nodes else graph
 
 
-def warn_of_merged_nodes(labels: Mapping[Any, str], source: str, remedy: str) -> None:
-    """Warn if two names in a source have become one node. ``labels`` has the label of each name as it was written."""
+def check_distinct_nodes(labels: Mapping[Any, str], nodes: Nodes) -> None:
+    """Refuse two nodes with the same label. ``labels`` has the label of each node as it was written."""
     if merged := find_merged_names(labels):
-        warn_at_caller(f"{source} has {merged[0]!r:.60} and {merged[1]!r:.60}, which count as one node: {remedy}")
+        raise ValueError(
+            f"two nodes of the {nodes.graph} have the same name, {merged[0]!r:.60} and {merged[1]!r:.60}: rename one "
+            "of them, or merge them"
+        )
 
 
 def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) -> Graph:

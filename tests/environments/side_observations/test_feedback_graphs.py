@@ -217,11 +217,10 @@ def test_symmetric_weights_without_self_loops_give_both_directions(directed):
     assert world.problem.feedback_graph.matrix().tolist() == [[INF, 0.5, INF], [0.5, INF, 2], [INF, 2, INF]]
 
 
-def test_noise_matrix_keeps_its_order_if_the_header_names_no_arm(tmp_path):
-    pd.DataFrame(SIGMA, columns=["V3", "V1", "V2"]).to_csv(tmp_path / "noise.csv", index=False)
+def test_noise_matrix_keeps_its_order_if_the_header_only_counts(tmp_path):
+    pd.DataFrame(SIGMA, columns=["V1", "V2", "V3"]).to_csv(tmp_path / "noise.csv", index=False)
 
-    with pytest.warns(UserWarning, match="no name in common"):
-        problem = make_spec(sigma=tmp_path / "noise.csv", arm_names=["c", "a", "b"]).build(Streams(0, 2)).problem
+    problem = make_spec(sigma=tmp_path / "noise.csv", arm_names=["c", "a", "b"]).build(Streams(0, 2)).problem
 
     assert problem.feedback_graph.matrix().tolist() == SIGMA
     assert problem.arm_names == ("c", "a", "b")

@@ -34,8 +34,7 @@ def file(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:.*took the first row", "ignore:.*has no self-loops")
-@pytest.mark.filterwarnings("ignore:.*left out line", "ignore:.*count as two nodes", "ignore:.*counts the rows")
+@pytest.mark.filterwarnings("ignore:.*left out")
 @pytest.mark.parametrize("weights", ["ignore", "sigma"])
 @pytest.mark.parametrize("kind", FILES)
 def test_damaged_file_gives_a_graph_or_one_short_error(kind, weights, file):
@@ -92,11 +91,10 @@ def test_truncated_matrix_is_not_read_as_an_edge_list(file):
         read_graph(file, ARMS, weighted=False)
 
 
-def test_self_loops_are_added_to_a_directed_matrix_with_a_warning():
-    ring = np.roll(np.eye(5), 1, axis=1)
-    with pytest.warns(UserWarning, match="no self-loops, and one was added at every arm"):
-        environment("bernoulli_side_observations", graph=ring)
-    environment("bernoulli_side_observations", graph=ring, self_loops=True)  # any warning fails the test
+def test_self_loops_are_added_to_a_directed_matrix():
+    spec = environment("bernoulli_side_observations", graph=np.roll(np.eye(5), 1, axis=1))
+
+    assert np.isfinite(spec.build(Streams()).problem.observation_sd.diagonal()).all()
 
 
 @pytest.mark.parametrize(

@@ -123,11 +123,12 @@ def test_graph_in_an_archive_is_found_beside_a_readme():
     assert format_graph(read_content(bz2.compress(tarred.getvalue()))) == expected
 
 
-def test_ambiguous_first_row_is_read_as_counts_unless_the_node_count_disagrees():
+def test_first_row_that_may_count_or_be_an_edge_needs_the_number_of_nodes():
     content = "5 4\n0 1\n1 2\n2 3\n3 4\n"
 
-    with pytest.warns(UserWarning, match="took the first row for the numbers of nodes"):
-        assert format_graph(read_content(content)) == "0 1 2 3 4: 0-1 1-2 2-3 3-4"
+    with pytest.raises(ValueError, match="may count the nodes"):
+        read_content(content)
+    assert format_graph(read_content(content, Nodes("graph", "arm", 100, n=5))) == "0 1 2 3 4: 0-1 1-2 2-3 3-4"
     assert format_graph(read_content(content, Nodes("graph", "arm", 100, n=6))).endswith("4-5")
 
 
@@ -203,9 +204,12 @@ def test_commas_in_names_and_a_row_of_counts_are_recognised(content, expected):
     assert format_graph(read_content(content)) == expected
 
 
-def test_count_of_edges_adds_no_isolated_nodes():
-    with pytest.warns(UserWarning, match="for the number of edges"):
-        assert read_content("5\n0 1\n1 2\n2 3\n3 0\n0 2\n").n == 4
+def test_count_of_edges_or_nodes_needs_the_number_of_nodes():
+    content = "5\n0 1\n1 2\n2 3\n3 0\n0 2\n"
+
+    with pytest.raises(ValueError, match="may count the edges or the nodes"):
+        read_content(content)
+    assert [read_content(content, Nodes("graph", "arm", 100, n)).n for n in (4, 5)] == [4, 5]
 
 
 @pytest.mark.parametrize(
@@ -242,12 +246,54 @@ def test_gexf_is_read_in_every_namespace(attributes):
     assert format_graph(graph) == "oak elm: elm>oak=2"
 
 
-@pytest.mark.filterwarnings("error")
-def test_nodes_that_differ_by_leading_zeros_get_a_warning_with_a_remedy():
-    with pytest.warns(UserWarning, match="'0' and '00', which count as one node: .* begin every name with a letter"):
-        assert format_graph(read_content("source,target\n0,1\n1,00\n")) == "0 1: 0-1"
+def test_nodes_that_differ_by_leading_zeros_need_a_name_or_a_size_that_decides():
+    content = "source,target\n0,1\n1,00\n"
 
-    assert format_graph(read_content("source,target\nn0,n1\nn1,n00\n")) == "n0 n1 n00: n0-n1 n1-n00"
+    with pytest.raises(ValueError, match="'0' and '00', which may be one node or two"):
+        read_content(content)
+    assert format_graph(read_content(content, Nodes("graph", "arm", 100, n=2))) == "0 1: 0-1"
+    assert format_graph(read_content(content, names=["0", "00", "1"])) == "0 00 1: 0-1 00-1"
+    assert format_graph(read_content(content + "root,0\n")) == "0 1 00 root: 0-1 0-root 1-00"
+
+
+def test_nodes_that_differ_by_letter_case_are_refused_unless_they_are_codes_or_named():
+    content = "from,to\nOslo,Bern\nOSLO,Bern\n"
+
+    with pytest.raises(ValueError, match="'Oslo' and 'OSLO', which may be one node or two"):
+        read_content(content)
+    assert read_content(content, names=["Oslo", "OSLO", "Bern"]).n == 3
+    assert read_content("from,to\na,A\nA,b\n").n == 3
+
+
+PAIRS = [(k, (k + step) % 12) for k in range(12) for step in (1, 5)]
+
+
+@pytest.mark.parametrize("weighted", [True, False])
+@pytest.mark.parametrize(
+    ("header", "row"),
+    [
+        ("season,home,away\n", "{year},team{i},team{j}"),
+        ("round,home,away\n", "{turn},{i},{j}"),
+        ("", "{year}{i}\t{i}\t{j}\tnurse\tpatient"),
+        ("", "air{turn},{year},city{i},{i},city{j},{j}"),
+    ],
+)
+def test_season_is_no_end_of_an_edge_although_pairs_repeat(header, row, weighted):
+    rows = [row.format(year=2023 + turn, turn=turn, i=i, j=j) for turn in (1, 2, 3) for i, j in PAIRS]
+
+    with pytest.raises(ValueError, match="Name them source and target"):
+        read_content(header + "\n".join(rows), weighted=weighted)
+
+
+@pytest.mark.parametrize("header", ["", "source,target\n"])
+@pytest.mark.parametrize("node", ["", "town"])
+@pytest.mark.parametrize("words", ["friend", "2026-01-05", "friend,since school,met in Rome"])
+def test_words_after_an_edge_are_ignored(header, node, words):
+    graph = read_content(header + "".join(f"{node}{i},{node}{j},{words}\n" for i, j in PAIRS))
+
+    assert [(graph.labels[i], graph.labels[j], weight) for i, j, weight in graph.edges()] == [
+        (f"{node}{i}", f"{node}{j}", 1) for i, j in PAIRS
+    ]
 
 
 @pytest.mark.filterwarnings("error")
@@ -258,10 +304,10 @@ def test_usual_spellings_of_one_node_get_no_warning(rows):
 
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("write", [nx.write_graphml, nx.write_gexf, nx.write_pajek])
-def test_nodes_that_differ_by_a_blank_get_a_warning_with_a_remedy(write):
+def test_nodes_that_differ_by_a_blank_are_refused(write):
     write(nx.path_graph(["mill", "ford", "mill "]), "file")
-    with pytest.warns(UserWarning, match="'mill' and 'mill ', which count as one node: .* rename one of them"):
-        assert read_graph("file", ARMS).n == 2
+    with pytest.raises(ValueError, match="'mill' and 'mill ': rename one of them"):
+        read_graph("file", ARMS)
 
     assert read_content(Path("file").read_text().replace('"mill "', '"old mill"')).n == 3
 

@@ -250,11 +250,6 @@ def test_edge_between_names_above_numbered_nodes_is_no_line_of_units():
     assert len(list_edges("from,to\nin,out\n" + "".join(f"{k},{k + 1}\n" for k in range(9)))) == 10
 
 
-def test_two_spellings_of_a_node_get_a_note():
-    with pytest.warns(UserWarning, match="'Oslo' and 'OSLO', which count as two nodes"):
-        list_edges("from,to\nOslo,Bern\nOSLO,Riga\n")
-
-
 @pytest.mark.parametrize(
     "content",
     [
