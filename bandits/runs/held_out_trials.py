@@ -84,7 +84,7 @@ def run_trials(
     """
     exit_if_worker_importing()
     if tuning is None and not any(map(is_tuned_by_default, study.trials)):
-        return update(study, out, request, **_note_stored_tuning(study, command))
+        return update(study, out, request, **_note_stored_tuning(study, request, command))
 
     groups, left_out = _group_playable_settings(study, request, only_default=tuning is None)
     if tuning is None and all(len(settings) == 1 for settings in groups):
@@ -172,15 +172,21 @@ def _group_playable_settings(
     study: NeuralExperiment, request: Request, *, only_default: bool
 ) -> tuple[list[list[Setting]], list[Spec]]:
     """Check the whole study before any training. Return the settings, and the trials that do not suit their model."""
-    with IsolatedCall.of(request.settings, request.progress()) as call_isolated:
-        plan = plan_experiment(study, call_isolated)
-    for line in "\n".join(plan.description).splitlines():
+    playable, description = _list_playable_trials(study, request)
+    for line in description:
         request.say(line)
 
-    planned_keys = {cell.key for cell in plan.cells}
-    playable = [spec for spec in study.trials if _compute_key(study, spec) in planned_keys]
     left_out = [spec for spec in study.trials if spec not in playable]
     return group_settings(playable, only_default=only_default), left_out
+
+
+def _list_playable_trials(study: NeuralExperiment, request: Request) -> tuple[list[Spec], list[str]]:
+    """Return the trials that are not left out, and the lines that describe their inputs."""
+    with IsolatedCall.of(request.settings, request.progress()) as call_isolated:
+        plan = plan_experiment(study, call_isolated)
+    planned_keys = {cell.key for cell in plan.cells}
+    playable = [spec for spec in study.trials if _compute_key(study, spec) in planned_keys]
+    return playable, "\n".join(plan.description).splitlines()
 
 
 def _compute_key(experiment: NeuralExperiment, spec: Spec) -> str:
@@ -374,11 +380,11 @@ def _describe_tuning(
     }
 
 
-def _note_stored_tuning(study: NeuralExperiment, command: str) -> ExtraEntries:
+def _note_stored_tuning(study: NeuralExperiment, request: Request, command: str) -> ExtraEntries:
     """Return the warning for a study without a tuning, whose built-in methods may have stored, tuned settings."""
-    trials = [spec for spec in study.trials if find_method(spec)]
-    if not any(map(_has_untuned_options, trials)):
+    if not any(_has_untuned_options(spec) for spec in study.trials if find_method(spec)):
         return {}
+    trials = [spec for spec in _list_playable_trials(study, request)[0] if find_method(spec)]
     return _note_unequal_tuning(group_settings(trials, only_default=True), command)
 
 

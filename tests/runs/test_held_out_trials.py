@@ -13,12 +13,14 @@ from bandits.cli.agent_names import choose_trials
 from bandits.errors import BadParameter, NotLogged
 from bandits.io.store.run_folder import RunFolder
 from bandits.io.store.run_notes import list_run_notes
-from bandits.neural.methods.diffusion.restorers import register_restorer
+from bandits.neural.methods.diffusion.restorers import register_operator, register_restorer
 from bandits.neural.methods.unlearning.methods import register_unlearner
 from bandits.neural.trials.tuning_settings import group_settings
 from bandits.registry import lookup
 from bandits.runs import held_out_trials, provenance
 from bandits.runs.held_out import Tuning
+from bandits.runs.update import Request
+from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 
 pytest.importorskip("torch")
@@ -216,6 +218,10 @@ def test_sweep_of_one_option_keeps_the_others_and_built_in_trials_tune_on_valida
         study.sweep("*.options.omgea", [1.0])
 
 
+def advise_on_tuning(study):
+    return held_out_trials._note_stored_tuning(study, Request(SERIAL, SilentProgress), "CMD").get("unequal_tuning")
+
+
 def test_user_solver_beside_tuned_solvers_gets_the_sweep_that_tunes_both():
     @register_restorer
     def own_solver(model, operator, y, noise, schedule, *, omega=1.0):
@@ -223,10 +229,28 @@ def test_user_solver_beside_tuned_solvers_gets_the_sweep_that_tunes_both():
 
     study = lookup("experiment", "psld").target
 
-    assert held_out_trials._note_stored_tuning(study, "") == {}
-    note = held_out_trials._note_stored_tuning(choose_trials(study, ["+own_solver"]), "CMD")
-    assert "but not own_solver" in note["unequal_tuning"]
-    assert note["unequal_tuning"].endswith('To tune both: CMD --sweep "*.options.omega=[A,B,C]" --tune 4')
+    assert advise_on_tuning(study) is None
+    advice = advise_on_tuning(choose_trials(study, ["+own_solver"]))
+    assert "but not own_solver" in advice
+    assert advice.endswith('To tune both: CMD --sweep "*.options.omega=[A,B,C]" --tune 4')
+
+
+def test_advice_on_tuning_names_only_baselines_that_play():
+    @register_restorer
+    def own_solver(model, operator, y, noise, schedule, *, strength=1.0):
+        raise NotImplementedError
+
+    @register_operator(linear=False)
+    def squares(images):
+        return images**2
+
+    methods = {"ddrm": {"eta": 1.0}, "dps": {"omega": 2.0}, "own_solver": {}}
+    trials = [trial("restore_digits", method=name, operator="squares", options=methods[name]) for name in methods]
+
+    advice = advise_on_tuning(declare(*trials))
+
+    assert advice.startswith("Not tuned equally: dps had settings")
+    assert advice.endswith('--sweep "*.options.omega=[A,B,C]" --sweep "*.options.strength=[A,B,C]" --tune 4')
 
 
 def test_copy_of_a_baseline_is_called_untuned_and_ties_after_the_suggested_tuning(bandits, monkeypatch):
