@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 __all__ = ["Restore", "RestoreMixture"]
 
 HIDING = ("random", "box", "pool")  # operators that hide information; a blur may be invertible
+_MIN_POISSON_SD = 1e-6  # 10^12 photons for a grey pixel
 CHOICES = {
     "loss": ("norm", "sq"),
     "projection": ("adjoint", "pinv"),
@@ -48,6 +49,7 @@ class Restore(MethodTrial, DeclaresVerdictRules):
         options: Parameters of the method, such as ``{"omega": 1.0, "gamma": 0.1}``. Omitted parameters keep the
             defaults. The option ``projection`` defaults to "pinv" for the operator "pool", and to "adjoint" otherwise.
         samples: Number of samples whose mean is the restoration. The controls draw nothing, and run once.
+        noise: The measurement's noise: "gaussian" or "poisson".
     """
 
     method_kind: ClassVar = "restorer"
@@ -58,7 +60,12 @@ class Restore(MethodTrial, DeclaresVerdictRules):
     methods: ClassVar[Sequence[str]] = tuple(name for name in BUILT_IN if name != "exact")
     smaller_is_better: ClassVar = ("observed_mse", "hidden_mse", "energy_distance", "mean_error")
     counts: ClassVar = ("nfe_forward", "nfe_backward")
-    task: ClassVar[tuple[str, ...]] = ("operator", "sigma_y")
+    _task_parameters: ClassVar[tuple[str, ...]] = ("operator", "sigma_y")
+
+    @property
+    def task(self) -> tuple[str, ...]:
+        """The parameters that define the task."""
+        return self._task_parameters if self._noise_kind == "gaussian" else (*self._task_parameters, "noise")
 
     @property
     def control(self) -> bool:
@@ -82,10 +89,14 @@ class Restore(MethodTrial, DeclaresVerdictRules):
         steps: int,
         options: Mapping[str, Any] | None,
         samples: int = 1,
+        noise: str = "gaussian",
     ) -> None:
         self.restorer: Restorer = self.require_method(method)
         self._is_nonlinear = isinstance(require_entry("operator", operator).target, NonlinearFunction)
         checks.at_least("sigma_y", sigma_y, 0, most=checks.HUGE)
+        self._noise_kind = checks.choice("noise", noise, ("gaussian", "poisson"))
+        if noise == "poisson":
+            checks.at_least("sigma_y of Poisson noise", sigma_y, _MIN_POISSON_SD)
         checks.whole("steps", steps, 1, 1000)
         checks.whole("samples", samples, 1, 10_000)
 
@@ -156,7 +167,7 @@ def _check_option(method: str, name: str, value: Any) -> None:
     """Validate an option of the method before any model is trained."""
     if name in CHOICES:
         checks.choice(name, value, CHOICES[name])
-    elif name in ("inner", "order"):
+    elif name in ("inner", "order", "iterations"):
         checks.count(name, value, 1)
     elif name in ("clip", "renoise_prediction", "paste", "as_measured"):
         checks.yes_or_no(name, value)

@@ -56,13 +56,14 @@ class RestoreImages(Restore):
         model_seed: Seed of the networks.
         training: Share of the recipes' training steps; less than 1 makes poor networks fast.
         samples: Number of samples whose mean is the restoration.
+        noise: The measurement's noise: "gaussian", or "poisson", whose standard deviation is ``sigma_y`` at mid-grey.
     """
 
     images: ClassVar[Images]
     precision: str = "float64"
-    later_parameters: ClassVar = ("samples",)
+    later_parameters: ClassVar = ("samples", "noise")
     pooled: ClassVar = ("model_seed",)
-    task: ClassVar = ("operator", "sigma_y", "part", "training")
+    _task_parameters: ClassVar = ("operator", "sigma_y", "part", "training")
 
     def __init__(
         self,
@@ -75,8 +76,9 @@ class RestoreImages(Restore):
         model_seed: int,
         training: float,
         samples: int = 1,
+        noise: str = "gaussian",
     ) -> None:
-        super().__init__(method, operator, sigma_y, steps, options, samples)
+        super().__init__(method, operator, sigma_y, steps, options, samples, noise)
         if part not in tuple(self.images.counts):
             raise ValueError(f"part must be 'test' or 'validation', got {part!r}")
         checks.count("model_seed", model_seed, 0)
@@ -133,7 +135,7 @@ class RestoreImages(Restore):
         truth = getattr(images, self.part)[chosen].to(batch.device, dtype)
         operator_noise = batch.noise("operator", dtype=dtype)
         operator = build_operator(self.operator, tuple(truth.shape[1:]), operator_noise, factor=self.images.factor)
-        y = measure(operator, truth, self.sigma_y, batch.noise("measurement", dtype=dtype))
+        y = measure(operator, truth, self.sigma_y, batch.noise("measurement", dtype=dtype), kind=self._noise_kind)
 
         models: dict[str, Any] = {
             role: batch.trained(training.recipe, training.seed, dtype=dtype, **training.settings)
@@ -155,7 +157,7 @@ class RestoreImages(Restore):
             batch.keep("measured", measured_image(operator, y))
 
 
-@register_trial("restore_digits", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small", version=2)
+@register_trial("restore_digits", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small", version=3)
 class RestoreDigits(RestoreImages):
     """Inverse problems on scikit-learn's 8 x 8 digits, with perceptrons: fast, for tests and first tries.
 
@@ -171,6 +173,7 @@ class RestoreDigits(RestoreImages):
         model_seed: Seed of the networks.
         training: Fraction of the recipes' training steps. Less than 1 is faster but worse.
         samples: Number of samples to average. PSNR favours the mean, which is blurrier than a single sample.
+        noise: The measurement's noise: "gaussian", or "poisson", whose standard deviation is ``sigma_y`` at mid-grey.
     """
 
     images: ClassVar = Images(
@@ -190,11 +193,12 @@ class RestoreDigits(RestoreImages):
         model_seed: int = 0,
         training: float = 1.0,
         samples: int = 1,
+        noise: str = "gaussian",
     ) -> None:
-        super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training, samples)
+        super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training, samples, noise)
 
 
-@register_trial("restore_mnist", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small", version=2)
+@register_trial("restore_mnist", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small", version=3)
 class RestoreMnist(RestoreImages):
     """Inverse problems on MNIST, 32 x 32 pixels, with convolutional networks and latents of 4 x 8 x 8.
 
@@ -212,6 +216,7 @@ class RestoreMnist(RestoreImages):
         precision: float32 or float64. With float64 an image does not depend on the batch, but takes three times as long
             on a CPU.
         samples: Number of samples to average. PSNR favours the mean, which is blurrier than a single sample.
+        noise: The measurement's noise: "gaussian", or "poisson", whose standard deviation is ``sigma_y`` at mid-grey.
     """
 
     images: ClassVar = Images(
@@ -238,7 +243,8 @@ class RestoreMnist(RestoreImages):
         training: float = 1.0,
         precision: str = "float32",
         samples: int = 1,
+        noise: str = "gaussian",
     ) -> None:
-        super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training, samples)
+        super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training, samples, noise)
         checks.choice("precision", precision, ("float32", "float64"))
         self.precision = precision

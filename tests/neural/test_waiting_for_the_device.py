@@ -79,10 +79,10 @@ def test_sampler_steps_do_not_synchronise_with_device(waits, method, operator):
     models = {name: move_to_gpu(model) for name, model in models.items()}
     chosen = OPERATORS[operator]()
     y = torch.zeros(2, *chosen.out_shape, dtype=F64, device=GPU)
-    options = {"sigma_y": 0.1} if method == "ddrm" else {}
+    options = {"sigma_y": 0.1} if method in ("ddrm", "pigdm") else {}
     if method == "stsl":
         options["inner"] = 2
-    elif method not in ("stsl_biased", "ddrm"):
+    elif method not in ("stsl_biased", "ddrm", "red_diff"):
         options["eta_d"] = 0.5
     noise = Noise(1, range(2), GPU, F64)
     restore(method, chosen, y, noise, linear(), steps=2, **models, **options)  # copies constants, once for a process

@@ -2,6 +2,7 @@
 
 import math
 
+import numpy as np
 import pytest
 import torch
 
@@ -91,7 +92,7 @@ def test_exactly_the_methods_that_cannot_play_are_left_out(model, method, option
     operator = build_operator("phase", SHAPE, noise)
     inputs = {"pixel": model, "latent": model, "codec": IdentityCodec(), "truth": truth, **built.parameters}
 
-    if method in ("dps", "latent_dps", "gml_dps", "codec_ceiling") or options:
+    if method in ("dps", "red_diff", "latent_dps", "gml_dps", "codec_ceiling") or options:
         built.check()
         assert restore(method, operator, phase(truth), noise, model.schedule, **inputs).x.isfinite().all()
         return
@@ -136,7 +137,9 @@ def test_mark_must_be_a_truth_value():
         (lambda x: torch.fft.fft2(x**2), "complex numbers"),
         (lambda x: x.detach().numpy(), "must return a tensor .* got ndarray"),
         (lambda x: x.square().sum(), "must return a tensor"),
-        (lambda x: x.square().sum(0, keepdim=True), "must return a tensor .* B = 2"),
+        (lambda x: x.square().repeat(2, 1, 1, 1), "must return a tensor .* B = 1"),
+        (torch.sign, "the gradient of unusable is 0 everywhere"),
+        (lambda x: (4 * x).round(), "the gradient of unusable is 0 everywhere"),
         (lambda x: x.detach() ** 2, "autograd cannot follow"),
     ],
 )
@@ -147,3 +150,46 @@ def test_unusable_function_is_refused(model, function, message):
 
     with pytest.raises(OperatorError, match=message):
         run_dps("unusable", steps=2)
+
+
+@pytest.mark.parametrize(
+    "function",
+    [
+        lambda x: x / x.abs().max(),
+        lambda x: x.square().reshape(1, 192),
+        lambda x: (x * torch.rand(())).tanh(),
+        lambda x: x.tanh().flip(2 + np.random.randint(2)),
+    ],
+)
+def test_measurement_of_an_image_does_not_depend_on_its_batch(function):
+    register_operator(linear=False)(function)
+    images = Noise(1, range(6)).uniform(*SHAPE) * torch.linspace(0.5, 1, 6).view(-1, 1, 1, 1)
+
+    together = build_operator("<lambda>", SHAPE, Noise(0, range(6))).A(images)
+
+    alone = [build_operator("<lambda>", SHAPE, Noise(0, [k])).A(images[k : k + 1]) for k in range(6)]
+    assert torch.equal(together, torch.cat(alone))
+
+
+def test_function_that_keeps_images_apart_gets_the_whole_batch():
+    sizes = []
+
+    @register_operator(linear=False)
+    def counted(images):
+        sizes.append(len(images))
+        return phase(images)
+
+    images = Noise(1, range(6)).uniform(*SHAPE)
+    y = build_operator("counted", SHAPE, Noise(0, range(6))).A(images)
+
+    assert sizes[-1] == 6
+    torch.testing.assert_close(y, torch.cat([phase(image) for image in images.split(1)]))
+
+
+def test_measurement_without_a_gradient_serves_a_solver_that_takes_none():
+    register_operator(linear=False)(torch.sign)
+    x = Noise(1, [0]).normal(*SHAPE).requires_grad_()
+
+    (build_operator("sign", SHAPE, Noise(0, [0])).A(x).detach() * x).sum().backward()
+
+    assert torch.equal(x.grad, x.sign())

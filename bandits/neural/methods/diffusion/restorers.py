@@ -28,8 +28,11 @@ _LINEAR_NEEDS = {
     "zero_fill": "an adjoint or a pseudo-inverse",
     "mcg": "an adjoint or a pseudo-inverse",
     "psld": "an adjoint or a pseudo-inverse",
+    "ilvr": "an adjoint or a pseudo-inverse",
     "tikhonov": "an adjoint",
+    "admm_tv": "an adjoint",
     "ddrm": "singular values",
+    "pigdm": "singular values",
 }
 
 
@@ -156,6 +159,8 @@ def list_options(method: str) -> tuple[str, ...]:
 
 
 def _register_solver(address: str, needs: Needs, options: str, summary: str) -> None:
+    if need := _LINEAR_NEEDS.get(address.partition(":")[2]):
+        summary += f" Needs a linear operator, with {need}."
     function = LazyFunction(f"{__package__}.inverse.{address}", tuple(options.split()), summary)
     name = name_function("restorer", function)
     is_control = needs not in ("pixels", "latents")
@@ -174,11 +179,15 @@ _STSL = f"{_GUIDED} start_from projection"
 
 _register_solver("controls:zero_fill", "measurement", "projection as_measured", "Control: zero filling.")
 _register_solver("tikhonov:tikhonov", "measurement", "weight order chroma", "Control: Tikhonov regularisation.")
+_register_solver("admm_tv:admm_tv", "measurement", "weight iterations", "Control: total variation, by ADMM.")
 _register_solver("controls:codec_ceiling", "truth", "", "Control: the autoencoder's reconstruction of the truth.")
 _register_solver("controls:exact", "posterior", "", "Control: samples of the exact posterior.")
 _register_solver("dps:dps", "pixels", f"{_GUIDED} clip spacing", "DPS: diffusion posterior sampling.")
 _register_solver("mcg:mcg", "pixels", f"{_GUIDED} clip projection spacing", "MCG: manifold constrained gradient.")
 _register_solver("ddrm:ddrm", "pixels", "steps eta eta_b sigma_y spacing", "DDRM: denoising diffusion restoration.")
+_register_solver("pigdm:pigdm", "pixels", "steps omega eta_d clip sigma_y spacing", "PiGDM: pseudoinverse guidance.")
+_register_solver("red_diff:red_diff", "pixels", "steps weight lr spacing", "RED-diff: variational inference.")
+_register_solver("ilvr:ilvr", "pixels", "steps eta_d clip projection spacing", "ILVR: iterative latent refinement.")
 _register_solver("latent_dps:latent_dps", "latents", _GUIDED, "Latent DPS: DPS through the decoder.")
 _register_solver("gml_dps:gml_dps", "latents", f"{_GUIDED} gamma", "GML-DPS: latent DPS towards codec fixed points.")
 _register_solver("psld:psld", "latents", _PSLD, "PSLD: posterior sampling with latent diffusion.")

@@ -8,7 +8,6 @@ is overwritten by the measurement, noised to that level with standard normal xi:
 
 from __future__ import annotations
 
-import math
 from typing import Any
 
 from torch import Tensor
@@ -29,6 +28,7 @@ from ..models.sampler import (
     projector,
     sample_with_guidance,
 )
+from .ilvr import diffuse_measurement
 
 
 def mcg(
@@ -61,9 +61,7 @@ def mcg(
         return omega * length(operator.A(clean) - y)
 
     def overwrite(x: Tensor, earlier: int) -> Tensor:
-        alpha = schedule.alpha(earlier)
-        y_p = math.sqrt(alpha) * y + math.sqrt(1 - alpha) * operator.A(noise.normal(*operator.in_shape))
-        return x + back_project(y_p - operator.A(x))
+        return x + back_project(diffuse_measurement(operator, y, schedule.alpha(earlier), noise) - operator.A(x))
 
     x = sample_with_guidance(diffusion, initialise_latents(codec, operator, y, noise, init), misfit, project=overwrite)
     return diffusion.restored(codec, x, projection=projection)

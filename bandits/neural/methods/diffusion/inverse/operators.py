@@ -12,6 +12,7 @@ import warnings
 from collections.abc import Callable
 from typing import Protocol
 
+import numpy as np
 import torch
 from torch import Tensor
 from torch.nn import functional
@@ -216,7 +217,12 @@ def _apply_matrix(matrix: Tensor, x: Tensor) -> Tensor:
 
 
 def measure(
-    operator: LinearOp, x: Tensor, sigma_y: float, noise: Noise, bounds: tuple[float, float] | None = (-1.0, 1.0)
+    operator: LinearOp,
+    x: Tensor,
+    sigma_y: float,
+    noise: Noise,
+    bounds: tuple[float, float] | None = (-1.0, 1.0),
+    kind: str = "gaussian",
 ) -> Tensor:
     """Return the measurement ``A x + sigma_y n`` (B, *out_shape); a hidden pixel gets no noise.
 
@@ -226,6 +232,7 @@ def measure(
         sigma_y: Standard deviation of the noise.
         noise: Streams that n is drawn from.
         bounds: The range that the data must lie in; None skips the check.
+        kind: "gaussian", or "poisson" for the noise of `count_photons`.
 
     Raises:
         ShapeError, RangeError: The data does not fit the operator, or leaves its range by more than 1e-3.
@@ -239,7 +246,24 @@ def measure(
     if sigma_y == 0 and isinstance(operator, Inpainting) and bool(operator.mask.all()):
         warnings.warn("every pixel is observed without noise: nothing to infer", stacklevel=2)
 
-    return add_measurement_noise(operator, operator.A(x), sigma_y, noise)
+    add_noise = count_photons if kind == "poisson" else add_measurement_noise
+    return add_noise(operator, operator.A(x), sigma_y, noise)
+
+
+def count_photons(operator: LinearOp, y: Tensor, sigma_y: float, noise: Noise) -> Tensor:
+    """Return a measurement y (B, *out_shape) with Poisson noise, except at hidden pixels. The mean stays y.
+
+    A value has (y + 1) / sigma_y^2 photons on average. So black has no noise, and mid-grey the standard deviation
+    ``sigma_y``.
+    """
+    if not (lowest := float(y.min())) >= -1 - 1e-3:
+        raise RangeError(
+            f"Poisson noise needs measurements of at least -1, which is black, got {lowest:.4g}: rescale the operator"
+        )
+    means = (y.double() + 1).clamp(min=0).cpu().numpy() / sigma_y**2
+    counts = [np.random.default_rng(seed).poisson(mean) for seed, mean in zip(noise.seeds(), means, strict=True)]
+    noisy = torch.from_numpy(np.stack(counts) * sigma_y**2 - 1).to(y)
+    return operator.A(noisy) if isinstance(operator, Inpainting) else noisy
 
 
 def add_measurement_noise(operator: LinearOp, y: Tensor, sigma_y: float, noise: Noise) -> Tensor:
