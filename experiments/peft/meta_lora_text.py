@@ -209,23 +209,12 @@ class MetaLoraText(ReadsText, RetrainingTrial):
 
     @staticmethod
     def _digest(text: str) -> str:
-        """Hash the text. Dialogues get a distinct digest, because releases up to 0.2.0 parsed dialogues differently."""
+        """Hash the text. The digest of dialogues, which stored runs hold, also names their division by speaker."""
         from bandits.neural.methods.language.subjects import hash_text, hash_text_files
 
         if Path(text).is_file():
             return hash_text(f"by speaker {hash_text_files(text)}")
         return hash_text_files(text)
-
-    def check(self) -> None:
-        """Check the model and the text, and refuse to continue a run on dialogues that a release up to 0.2.0 began."""
-        from bandits.neural.methods.language.subjects import hash_text_files
-
-        if self._has_dialogues() and self.text_digest == hash_text_files(self.text):
-            raise BadParameter(
-                f"this run on {self.text} was begun by a release up to 0.2.0, which split speakers and left out short "
-                "turns: start a new run"
-            )
-        super().check()
 
     def _passages(self, tokenizer: Any) -> list[Tensor]:
         """Return the passages of each subject, (N, length), or the questions to each speaker, (n, C, length)."""

@@ -91,11 +91,10 @@ def test_options_for_another_library_get_no_settings_of_the_sampler(tmp_path):
         return Restored(y, y)
 
     tiny_pixels(make_ddim_scheduler()).save_pretrained(tmp_path)  # whose offset is 1
-    for release in (None, "0.8.0"):
-        spec = trial("restore_photographs", method="external", model=str(tmp_path), steps=7).pin(release)
-        spec.build().run(Batch(1, [0], torch.device("cpu")))
+    spec = trial("restore_photographs", method="external", model=str(tmp_path), steps=7)
+    spec.build().run(Batch(1, [0], torch.device("cpu")))
 
-    assert received == [(7, {}), (100, {})]
+    assert received == [(7, {})]
 
 
 def test_later_plugin_replaces_a_solver_of_the_same_name(tmp_path):

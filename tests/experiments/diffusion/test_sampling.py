@@ -27,7 +27,6 @@ from bandits.neural.methods.diffusion.models import shared_results
 from bandits.neural.methods.diffusion.models.network import run_scheduler
 from bandits.neural.methods.diffusion.samplers import register_sampler
 from bandits.neural.noise import Noise
-from bandits.neural.trials.cells import TrialCell
 from bandits.registry import lookup
 from bandits.scheduler import Settings
 
@@ -117,18 +116,10 @@ def drops_guidance(network, z, noise, *, calls):
     return run_scheduler("DDIMScheduler", network, z, calls=calls, predict=lambda x, sigma: network.pair(x, sigma)[0])
 
 
-def test_guidance_matters_and_version_1_keeps_its_separate_classes():
+def test_guidance_matters():
     task = {"scale": 3.0, "evaluations": 40, "samples": 256}
 
-    present, former = (
-        [measure(method, **task, version=version)["distance"] for method in (drops_guidance, "classifier_free")]
-        for version in (2, 1)
-    )
-
-    assert present[0] > 2 * present[1]
-    assert former[0] < former[1]
-    unguided = [TrialCell(trial("sample_mixture", version=version), 0, 1).key for version in (1, 2)]
-    assert unguided[0] == unguided[1]
+    assert measure(drops_guidance, **task)["distance"] > 2 * measure("classifier_free", **task)["distance"]
 
 
 def test_guided_target_is_the_tilted_mixture():
@@ -387,7 +378,6 @@ def test_cosine_schedule_starts_where_its_pipeline_starts_and_diverged_samples_g
         return 0 * z
 
     assert measure(reports_start, **task)["start"] == pytest.approx((1 / scheduler.alphas_cumprod[980] - 1) ** 0.5)
-    assert measure(reports_start, **task, version=1)["start"] > 20_000
     with pytest.warns(UserWarning, match="learnt its variances"), pytest.warns(UserWarning, match="far outside"):
         measure("ddpm", **task)
 

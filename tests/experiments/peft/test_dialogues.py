@@ -8,9 +8,7 @@ from itertools import combinations
 import pytest
 import torch
 
-from bandits import trial
 from bandits.errors import BadParameter
-from bandits.neural.methods.language.subjects import hash_text_files
 
 pytest.importorskip("peft", reason="peft is not installed: the extra neural has it")
 
@@ -153,14 +151,3 @@ def test_padding_changes_no_logit(model, config):
 
     assert expected.std() > 0.01
     assert torch.allclose(readers(padded), expected, atol=1e-5)
-
-
-def test_run_that_split_speakers_is_not_continued(write_dialogues):
-    path, _ = write_dialogues(format_dialogue(["one"], [("a", "b")]))
-
-    stored = trial("meta_lora_text", text=path, text_digest=hash_text_files(path))
-
-    assert stored.identity != trial("meta_lora_text", text=path).identity
-
-    with pytest.raises(BadParameter, match=r"split speakers .* start a new run"):
-        stored.build().check()

@@ -97,7 +97,7 @@ def test_numbers_are_the_texts_of_the_file(read, name, content):
     assert f"left out: 1 row of {name} with an empty prompt or completion" in task.description
 
 
-def test_single_table_keeps_the_split_of_release_0_10(read):
+def test_single_table_has_a_fixed_split(read):
     task = read({"table.csv": label([*range(20), 3])})
 
     assert (list_numbers(task, "validation"), list_numbers(task, "test")) == ([5, 9, 17], [1, 14, 15])

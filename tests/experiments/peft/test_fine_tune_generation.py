@@ -234,17 +234,15 @@ def test_each_test_file_is_scored_and_kept_in_its_order(declare):
     assert "loss@b" not in logged
 
 
-def test_pin_keeps_the_former_scores_and_only_generating_trials_have_new_keys(declare, tmp_path):
+def test_file_with_references_alone_has_a_score_and_no_part_in_the_loss(declare, tmp_path):
     rows = [{"prompt": prompt, "completion": "", "answer": "17.999999999999996"} for prompt in PROMPTS[36:]]
     (tmp_path / "test_b.json").write_text(json.dumps(rows))
     files = [shutil.copy(file, tmp_path) for file in declare().given["text"][:2]]
     spec = declare(method="full", steps=50, lr=0.03, text=[*files, str(tmp_path / "test_b.json")])
-    today, pinned = play(spec)[0], play(spec.pin("0.13.0"))[0]
+    metrics = play(spec)[0]
 
-    assert (today["number_match@b"], pinned["number_match@b"]) == (1, 0)
-    assert today["loss"] == today["loss@a"] == pinned["loss@a"] < pinned["loss"]
-    assert spec.identity != spec.pin("0.13.0").identity
-    assert trial("fine_tune").identity == trial("fine_tune").pin("0.13.0").identity
+    assert metrics["number_match@b"] == 1
+    assert metrics["loss"] == metrics["loss@a"]
 
 
 def test_references_without_numbers_get_a_warning_although_no_metric_is_named(declare, tmp_path):

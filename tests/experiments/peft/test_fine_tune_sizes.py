@@ -1,6 +1,5 @@
 """The study `fine_tune` at the sizes of papers: precision, micro-batches, clipping, memory, and several test files."""
 
-from dataclasses import replace
 from pathlib import Path
 
 import fine_tune_fixtures
@@ -210,11 +209,9 @@ def test_folders_with_the_same_subfolders_are_splits(declare, inputs, tmp_path, 
     assert (task.classes, len(task.parts["test"])) == (["0", "1", "2"], 9)
 
 
-def test_other_folders_with_the_same_subfolders_get_a_question_except_in_a_stored_run(declare, inputs, tmp_path):
+def test_other_folders_with_the_same_subfolders_get_a_question(declare, inputs, tmp_path):
     spec = declare("images", images=copy_images(inputs, tmp_path, ("cat", "dog")))
-    stored = replace(spec, given={**spec.given, "images_digest": spec.parameters["images_digest"][:16]})
 
     with pytest.raises(BadParameter, match=r"cat and dog hold the same subfolders.*objective=classification"):
         spec.build().check()
-    for answered in (spec.with_parameters(objective="classification"), stored, spec.pin("0.11.0")):
-        assert answered.build()._load_task().classes == ["cat", "dog"]
+    assert spec.with_parameters(objective="classification").build()._load_task().classes == ["cat", "dog"]

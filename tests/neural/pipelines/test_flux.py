@@ -149,17 +149,6 @@ def test_missing_prompt_or_tokenizer_is_rejected():
         Flux(make_tiny_flux()).prompt("a cat")
 
 
-def test_loading_functions_of_first_release_still_work(flux_folder):
-    from bandits.neural.pipelines import flux
-    from bandits.neural.pipelines.flow_pipeline import FlowPipeline
-    from bandits.neural.pipelines.folder import family_of
-
-    loaded = flux.load(flux_folder)
-
-    assert (family_of(flux_folder), loaded.transformer) == ("flux", loaded.pipeline.transformer)
-    assert loaded.reduction == flux.look_at(flux_folder).reduction == FlowPipeline(loaded.pipeline).reduction
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("offload", "after_step", "after_prompt"),
