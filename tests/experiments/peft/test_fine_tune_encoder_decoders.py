@@ -13,6 +13,7 @@ from bandits.errors import AdviceWarning, BadParameter
 from bandits.neural.batch import Batch
 from bandits.neural.errors import UnsuitableMethod
 from bandits.neural.methods.peft.fine_tuning.generation import generate_answers
+from bandits.neural.methods.peft.fine_tuning.scores import compute_log_probabilities
 from bandits.neural.methods.peft.tuners import Full
 from bandits.neural.plugins import register_tuner
 
@@ -35,27 +36,33 @@ FAMILIES = {
     "bart": {"decoder_layers": 2, "decoder_attention_heads": 2, "encoder_ffn_dim": 24, "decoder_ffn_dim": 24}
     | {"decoder_start_token_id": 1, "forced_eos_token_id": None, "max_position_embeddings": 20, "init_std": 0.3},
 }
+OTHER_FAMILIES = {  # the settings, the template of the tokeniser, and what the generation config forces
+    "mbart": (FAMILIES["bart"] | {"decoder_start_token_id": None}, "$A </s> <s>", {}),
+    "m2m_100": (FAMILIES["bart"], "<s> $A </s>", {"forced_bos_token_id": 2, "forced_eos_token_id": 1}),
+}
 
 
 @pytest.fixture(scope="module")
 def declare(tmp_path_factory):
-    """Return a function that declares a trial on a tiny T5 or BART."""
+    """Return a function that declares a trial on a tiny encoder-decoder."""
     root = tmp_path_factory.mktemp("encoder_decoders")
     (root / "data").mkdir()
     TABLE[:30].to_csv(root / "data/train.csv", index=False)
     TEST.to_csv(root / "data/test.csv", index=False)
 
-    for family, settings in FAMILIES.items():
+    usual = {"t5": (FAMILIES["t5"], "$A </s>", {}), "bart": (FAMILIES["bart"], "<s> $A </s>", {})}
+    for family, (settings, template, forced) in (usual | OTHER_FAMILIES).items():
         words = {word: k for k, word in enumerate(["<pad>", "</s>", "<s>", "<unk>", *"0123456789"])}
         core = tokenizers.Tokenizer(tokenizers.models.WordLevel(words, "<unk>"))
         core.pre_tokenizer = tokenizers.pre_tokenizers.WhitespaceSplit()
-        template = "$A </s>" if family == "t5" else "<s> $A </s>"
         core.post_processor = tokenizers.processors.TemplateProcessing(template, None, [("</s>", 1), ("<s>", 2)])
         special = {"pad_token": "<pad>", "eos_token": "</s>", "bos_token": "<s>"}
         transformers.PreTrainedTokenizerFast(tokenizer_object=core, **special).save_pretrained(root / family)
         torch.manual_seed(0)
         config = transformers.AutoConfig.for_model(family, **TOKENS, **SIZES, **settings)
-        transformers.AutoModelForSeq2SeqLM.from_config(config).save_pretrained(root / family)
+        model = transformers.AutoModelForSeq2SeqLM.from_config(config)
+        model.generation_config.update(**forced)
+        model.save_pretrained(root / family)
 
     parameters = {"text": str(root / "data"), "length": LENGTH, "max_new_tokens": N_TOKENS, "steps": 8, "lr": 0.02}
     return lambda family="t5", **changes: trial("fine_tune", model=str(root / family), **parameters | changes)
@@ -129,6 +136,35 @@ def test_method_equals_plain_transformers(declare, family, method):
     if method == "adalora":  # peft adds its penalty to the model's loss
         loss -= training.tuner._compute_orthogonality_penalty().item()
     assert training.evaluate_part("test", 10)["loss"] == pytest.approx(loss, rel=1e-5)
+
+
+@pytest.mark.parametrize("family", OTHER_FAMILIES)
+def test_decoder_starts_and_is_forced_as_in_transformers(declare, family):
+    training = prepare(declare(family, method="frozen"))
+    rows = training.task.select_questions(training.task.division.parts["test"])
+
+    answers = generate_answers(training, rows, N_TOKENS)
+
+    loss, expected = evaluate_plainly(training.tuner.model, training.task.tokenizer, 1)  # mBART starts with <s>
+    assert [answers[row].text for row in rows] == expected
+    assert any(answer.is_cut for answer in answers.values())
+    assert training.evaluate_part("test", 10)["loss"] == pytest.approx(loss, rel=1e-5)
+
+
+@pytest.mark.parametrize("family", ["t5", "mbart"])
+def test_candidates_have_the_log_probabilities_of_transformers(declare, family):
+    choices = list(dict.fromkeys(TABLE.completion))
+    training = prepare(declare(family, method="frozen", length=16, choices=choices))
+    task = training.task
+    row = task.select_questions(task.division.parts["test"])[0]
+
+    scores = compute_log_probabilities(training, task.candidates[row])
+
+    expected = []
+    for choice in dict.fromkeys([TEST.completion.iloc[0], *choices]):
+        prompt, labels = (task.tokenizer(text, return_tensors="pt").input_ids for text in (TEST.prompt.iloc[0], choice))
+        expected.append(-labels.numel() * training.tuner.model.eval()(prompt, labels=labels).loss.item())
+    assert scores.tolist() == pytest.approx(expected, rel=1e-4)
 
 
 def test_prompt_tuning_counts_only_the_encoders_tokens(declare):

@@ -1,5 +1,6 @@
 """QLoRA in `fine_tune`: a base in four bits."""
 
+import json
 import sys
 import warnings
 
@@ -34,11 +35,9 @@ def test_kept_adapter_gives_the_logged_loss_on_a_base_in_nf4(declare, task):
         metrics, batch = play(spec, keep=1)
     folder = batch.folder()
     head = None if task == "completions" else lambda x: linear(x, **load_file(folder / "head.safetensors"))
-    config = transformers.BitsAndBytesConfig(
-        load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_use_double_quant=True
-    )
+    named_base = json.loads((folder / "adapter/base.json").read_text())
     plain = load_base(spec)
-    quantised = type(plain).from_pretrained(spec.given["model"], quantization_config=config, device_map="cpu")
+    quantised = type(plain).from_pretrained(**named_base, device_map="cpu")
     for layer in quantised.modules():
         layer.support_avx512bf16_for_cpu = False  # that kernel needs larger matrices
 
@@ -107,7 +106,7 @@ def test_method_trains_in_float32_and_is_kept_under_mixed_precision(declare, met
     assert metrics["changed"] > 0.7 * metrics["trainable"]
 
 
-@pytest.mark.parametrize("method", ["full", "galore", "pissa", "olora", "halving", "unfreezing", "svfit"])
+@pytest.mark.parametrize("method", ["full", "galore", "pissa", "olora", "halving", "unfreezing", "svfit", "unilora"])
 def test_method_that_changes_the_matrices_is_refused(declare, tmp_path, method):
     load_from_guide("my_tuner.py", tmp_path)
 
@@ -126,6 +125,13 @@ def test_method_that_changes_the_matrices_is_refused(declare, tmp_path, method):
 
     with pytest.raises(UnsuitableMethod, match=r"matrices.* in four bits.*leave out quantisation"):
         declare(method=method, quantisation="nf4").build().check()
+
+
+def test_method_that_fails_on_any_base_is_not_told_to_leave_out_quantisation(declare):
+    with pytest.raises(UnsuitableMethod, match="peft fails with") as caught:
+        declare(method="xlora", quantisation="nf4").build().check()
+
+    assert "quantisation" not in str(caught.value)
 
 
 def test_missing_bitsandbytes_gets_one_line(declare, monkeypatch):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
 from bandits.errors import BadParameter
@@ -32,6 +33,7 @@ _TEXTS = (  # one text, or a sentence pair
     ("sentence",),
 )
 _TARGETS = ("label", "gold_label", "is_duplicate", "Quality", "score")  # the middle three are GLUE's
+_WORDS = re.compile(r"[a-z_]\w*([\t,;|][a-z_]\w*)+", re.ASCII | re.IGNORECASE)
 _MOST_CLASSES = 200  # of a column that a message proposes for the labels
 
 
@@ -60,6 +62,16 @@ class Columns:
 def has_column(table: Table, name: str) -> bool:
     """Return whether a table has values in a column, in any spelling of the name."""
     return match_key(name) in map(match_key, table.columns)
+
+
+def is_header(line: str) -> bool:
+    """Return whether the first line of a text names columns: by a usual name, or by single words without spaces."""
+    cells = [cell.strip('" ') for cell in re.split(r"[\t,;|]", line.strip())]
+    names = set(map(match_key, cells))
+    usual = [*((name,) for name in ("label", "score", "completion")), *(texts for texts in _TEXTS if texts[1:])]
+    usual += [(prompt, answer) for _, prompt, _, answer in _DIALOGUES]
+    has_usual_names = any(names.issuperset(map(match_key, group)) for group in usual)
+    return len(cells) > 1 and (has_usual_names or bool(_WORDS.fullmatch(line.strip().replace('"', ""))))
 
 
 def choose_columns(table: Table, source: Source) -> Columns:
@@ -91,7 +103,7 @@ def choose_columns(table: Table, source: Source) -> Columns:
         raise _ask_for_columns(table, texts, target)
 
     is_score = (source.label_column, target) == ("label", "score")  # a column that the user names holds classes
-    objective = source.objective or ("regression" if is_score else "classification")
+    objective = source.objective or ("completion" if source.choices else "regression" if is_score else "classification")
     return Columns(objective, table.find(texts[0]), table.find(texts[1]) if texts[1:] else "", table.find(target))
 
 

@@ -1,9 +1,11 @@
-"""The memory of a training: the types of its weights, and the remedy if it does not fit."""
+"""The memory of a training: the types of its weights, its size, and the remedy if it does not fit."""
 
 from __future__ import annotations
 
+from typing import Any
+
 import torch
-from torch import nn
+from torch import Tensor, nn
 
 from bandits.text.wording import file_size
 
@@ -55,3 +57,21 @@ def suggest_generation_remedy(batch_rows: int) -> str:
     if batch_rows > 1:
         return f'Add --set "*.generation_batch={max(1, batch_rows // 4)}"'
     return "Lower max_new_tokens or length, or use a device with more memory"
+
+
+def count_bytes(value: Any, seen: dict[Any, object]) -> int:
+    """Count the bytes of the tensors in a value, without the storages in ``seen``, to which they are added."""
+    if isinstance(value, Tensor):
+        if value.layout != torch.strided:  # a sparse tensor has no single storage
+            return count_bytes([value._indices(), value._values()], seen) if value.is_sparse else 0
+        storage = value.untyped_storage()
+        key, size = ("storage", storage.data_ptr()), storage.nbytes()
+    else:
+        key, size = ("object", id(value)), 0
+    if key in seen:
+        return 0
+    seen[key] = value  # alive, so that no other value gets its address
+
+    members = vars(value) if isinstance(value, nn.Module | torch.optim.Optimizer) else value
+    members = list(members.values()) if isinstance(members, dict) else members
+    return size + (sum(count_bytes(member, seen) for member in members) if isinstance(members, list | tuple) else 0)

@@ -44,8 +44,19 @@ def list_metrics(task: Task) -> tuple[str, ...]:
     if task.is_regression:
         return ("pearson", "loss", "spearman")
     if task.answer_spans is not None:
-        return ("loss", "token_accuracy", "exact_match")
+        return (*(["accuracy"] if task.source.choices else []), "loss", "token_accuracy", "exact_match")
     return ("accuracy", "loss", "f1", "matthews") if task.classes else ("loss", "token_accuracy")
+
+
+def find_hits(task: Task, outputs: Tensor, targets: Tensor) -> Tensor:
+    """Return on the CPU whether greedy decoding gives each target. The unknown token is never right."""
+    predicted = outputs.argmax(-1)
+    if task.decoder and task.decoder.forced_first is not None:
+        predicted[:, 0] = task.decoder.forced_first
+    is_hit = predicted == targets
+    if not task.n_outputs and task.unknown_token is not None:
+        is_hit &= targets != task.unknown_token
+    return is_hit.cpu()
 
 
 def count_matches(is_hit: Tensor, spans: Tensor | None) -> dict[str, int]:

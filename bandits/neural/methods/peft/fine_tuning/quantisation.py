@@ -8,11 +8,9 @@ from contextlib import contextmanager
 from typing import Any
 
 import torch
-from torch import nn
+from torch import Tensor, nn
 from torch.nn.utils import parametrize
 
-from bandits.errors import with_user_line
-from bandits.neural.devices import is_out_of_memory
 from bandits.neural.errors import UnsuitableMethod
 
 from ..tuners import Full, Peft, Tuner
@@ -20,7 +18,7 @@ from ..tuners import Full, Peft, Tuner
 # The initialisations of LoRA that subtract the adapter from the base
 _REWRITING_INITIALISATIONS = ("pissa", "olora", "corda", "astra", "loftq")
 _MARK = "quantised by the trial"  # a key of a layer that cannot be one of the user's attributes
-_REMEDY = "leave out quantisation, or use a method such as lora"
+REMEDY = "leave out quantisation, or use a method such as lora"
 
 
 def make_loading_options(dtype: torch.dtype, device: torch.device) -> dict[str, Any]:
@@ -28,8 +26,17 @@ def make_loading_options(dtype: torch.dtype, device: torch.device) -> dict[str, 
     from transformers import BitsAndBytesConfig
 
     config: Any = BitsAndBytesConfig
-    four_bits = {"bnb_4bit_quant_type": "nf4", "bnb_4bit_use_double_quant": True, "bnb_4bit_compute_dtype": dtype}
-    return {"quantization_config": config(load_in_4bit=True, **four_bits), "device_map": device}
+    return {"quantization_config": config(**list_quantisation_settings(dtype)), "device_map": device}
+
+
+def list_quantisation_settings(dtype: torch.dtype) -> dict[str, Any]:
+    """Return the arguments of ``BitsAndBytesConfig``, as JSON data."""
+    return {
+        "load_in_4bit": True,
+        "bnb_4bit_quant_type": "nf4",
+        "bnb_4bit_use_double_quant": True,
+        "bnb_4bit_compute_dtype": str(dtype).removeprefix("torch."),
+    }
 
 
 def list_quantised_layers(model: nn.Module) -> list[Any]:
@@ -55,27 +62,26 @@ def prepare_layers(model: nn.Module) -> None:
 
 @contextmanager
 def guard_matrices(tuner: Tuner, model: nn.Module) -> Iterator[None]:
-    """Refuse a method whose `adapt`, in this block, would train, rewrite or misread quantised matrices."""
+    """Refuse a method whose `adapt`, in this block, would train or rewrite quantised matrices."""
     layers = list_quantised_layers(model)
     if not layers:
         yield
         return
 
-    refusal = UnsuitableMethod(f"this method changes the base's matrices, which nf4 fixes in four bits: {_REMEDY}")
+    refusal = UnsuitableMethod(f"this method changes the base's matrices, which nf4 fixes in four bits: {REMEDY}")
     options = {**tuner.preset, **tuner.options} if isinstance(tuner, Peft) else {}
     if isinstance(tuner, Full) or str(options.get("init_lora_weights")).startswith(_REWRITING_INITIALISATIONS):
         raise refusal
 
     before = _hash_matrices(layers)
-    try:
-        yield
-    except RuntimeError as error:
-        if is_out_of_memory(error):
-            raise
-        cause = with_user_line(error, 200)
-        raise UnsuitableMethod(f"adapt fails on matrices that nf4 packs in four bits ({cause}): {_REMEDY}") from error
+    yield
     if any(parametrize.is_parametrized(layer, "weight") for layer in layers) or _hash_matrices(layers) != before:
         raise refusal
+
+
+def has_gradient(weights: list[Tensor]) -> bool:
+    """Return whether a step has reached any weight. A method that converts factors to the packed type makes them 0."""
+    return any(weight.grad is not None and weight.grad.any() for weight in weights)
 
 
 def _hash_matrices(layers: list[Any]) -> list[int]:

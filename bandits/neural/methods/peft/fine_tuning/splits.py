@@ -58,6 +58,11 @@ class Division:
     n_repeated: int = 0
     subsets: dict[str, list[int]] = field(default_factory=dict)
 
+    @property
+    def held_out(self) -> list[int]:
+        """The rows that the tuning or the report evaluates."""
+        return self.parts["validation"] + self.parts["test"]
+
 
 def divide_rows(rows: Mapping[int, Row], origins: Mapping[str, str], strata: Sequence[str]) -> Division:
     """Assign rows to the parts.
