@@ -21,6 +21,7 @@ from ..analysis.results.versions import normalise_stored_spec
 from ..errors import RunFolderError
 from ..io.migrations.releases import find_released_version
 from ..io.migrations.runs import find_played_release
+from ..io.store.large_values import list_rows
 from ..io.store.run_folder import RunFolder
 from ..io.store.run_record import RunRecord
 from ..scheduler.declaration import Declaration
@@ -70,7 +71,7 @@ def find_stored_keys(cells: Sequence[AnyCell], experiment: Declaration, folder: 
     show that the key still stands for the same numbers.
     """
     try:
-        stored = {row["cell"]: row for row in folder.cells().to_pylist()}
+        stored = {row["cell"]: row for row in list_rows(folder.cells())}
     except RunFolderError:  # only the keys of the log are left
         return {}
     planned_keys = {cell.key for cell in cells}

@@ -73,3 +73,16 @@ def test_long_value_leaves_the_subject_and_the_remedy_of_a_message(value):
     assert len(message) < LONGEST_MESSAGE
     assert message.startswith("unknown column 'x")
     assert message.endswith("': name another one")
+
+
+@pytest.mark.parametrize("line", [".".join(["a"] * 1500) + " = [1]", "a = " + "[" * 40 + "]" * 40, "a = " + "[" * 5000])
+def test_deep_file_is_refused_with_the_limit(bandits, tmp_path, line):
+    (tmp_path / "deep.toml").write_text(f"[sweep]\n{line}\n")
+
+    assert "more than 32 levels deep" in bandits("run", tmp_path / "deep.toml").err
+
+
+def test_deep_call_is_refused_with_the_limit(bandits):
+    call = "ucb1(c=" + "[" * 40 + "]" * 40 + ")"
+
+    assert "more than 32 levels deep" in bandits("run", "quickstart", "--agents", call).err
