@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Any, ClassVar
 
 import numpy as np
@@ -10,6 +11,7 @@ from numpy.typing import ArrayLike
 
 from bandits.errors import warn_at_caller
 from bandits.io.tables.files import add_digest
+from bandits.io.tables.frames import is_frame
 from bandits.protocol import Bound, FloatArray
 from bandits.simulation.declaring.classes import read_parameters
 from bandits.simulation.declaring.spec.construction import given_names
@@ -53,7 +55,14 @@ def infer_gaussian_rewards(cls: type, parameters: Mapping[str, Any]) -> dict[str
 
 def add_log_digest(parameters: Mapping[str, Any], *, reads_features: bool = True) -> dict[str, Any]:
     """Add the digest of a log. Each record in the default column ``action`` is one arm, as in a named column."""
+    data = parameters.get("data", "")
+    if not (isinstance(data, str | Path) or is_frame(data)):
+        raise ValueError(
+            f"data must be a file or a data frame, got {type(data).__name__}: put the contexts, actions, rewards and "
+            "propensities into the columns of one data frame"
+        )
+
     features = parameters.get("features")
     uses_others = reads_features and not (isinstance(features, list | tuple) and not features)
     action = parameters.get("action") or "action"
-    return add_digest(parameters, uses_others=uses_others, whole=[action], reads_hours=True)
+    return add_digest(parameters, uses_others=uses_others, whole=[action])

@@ -8,6 +8,7 @@ from typing import Any
 
 from ...io.tables.columns import is_lists, is_words
 from ...io.tables.identifiers import drop_identifiers
+from ...io.tables.nested import split_json_columns
 from ...io.tables.table import Table
 from ...protocol import FloatArray
 from ...text.wording import join_first_names
@@ -31,6 +32,9 @@ def extract_features(
         selected: The columns that the user chose.
         categories: Whether a chosen column may be categorical. Each category but the first gives a 0/1 feature.
     """
+    roles = table.others(*candidates)
+    table = split_json_columns(table, selected, whole=roles)
+    candidates = table.others(*roles)
     if selected is not None:
         selected = table.find_features(selected)
     considered = candidates if selected is None else selected

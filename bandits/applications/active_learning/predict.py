@@ -15,6 +15,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...io.tables.files import choose_digest, read_table
+from ...io.tables.layout import make_names_unique
 from ...numerics.arrays import BoolArray
 from ...numerics.leverage import chances, leverages, pivotal, polynomials, tree_order
 from ...numerics.streams import Streams
@@ -40,7 +41,8 @@ class Prediction:
         predicted: The polynomial's value in each row, (K,); None while there are too few labels.
         error: Weighted root mean squared leave-one-out error; None without predictions.
         spread: Standard deviation of the labels; None without predictions.
-        frame: The table, with a column ``predicted`` if there are predictions.
+        frame: The table, with a last column ``predicted`` if there are predictions. If the table already has that
+            column, the new name gets a number.
         note: What was assumed or left out while the table was read; None if nothing was.
     """
 
@@ -153,7 +155,7 @@ def predict(
     frame = table.frame
     spread = None
     if predicted is not None:
-        frame = frame.assign(predicted=predicted)
+        frame = frame.assign(**{make_names_unique([*table.empty, *frame.columns, "predicted"])[-1]: predicted})
         spread = float(labels[measured].std())
     return Prediction(
         known=int(measured.sum()),

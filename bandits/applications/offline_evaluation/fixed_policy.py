@@ -57,8 +57,7 @@ def evaluate_policy(
         action: Column with the arm that was shown, if the column has no usual name.
         reward: Column with the reward, likewise.
         propensity: Column with the logging policy's probability of that arm, or "equal" or "shares".
-        features: Columns for the reward model. None takes up to 10 features, or all of ``obp``'s context. "all" takes
-            all suitable columns.
+        features: Columns for the reward model. None takes all columns but ids, free text and outcomes.
         model: Reward model: a regressor or classifier of scikit-learn, of which a copy is fitted to each arm, on
             one core. Default: logistic or ridge regressions.
         folds: Number of folds for cross-fitting.

@@ -91,8 +91,8 @@ def clicks(
         propensity: Column with the probability with which the logging policy showed that arm. If arms were drawn at
             random: "equal" if all were equally likely, else "shares".
         position: For slates, where the table has a row for each arm shown: the column with their positions.
-        features: Columns with the visitor's context. None takes the first suitable columns, up to 10 features. "all"
-            takes all suitable columns, and an empty list none.
+        features: Columns with the visitor's context. None takes all columns but ids, free text and outcomes, and an
+            empty list none.
         agents: Policies to evaluate. None takes policies that suit the log; an empty list takes none, which is quick.
         visitors: Horizon of a replay: how many visitors each policy serves. None takes up to 1,000.
         replications: How often to replay the log.

@@ -14,7 +14,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...io.tables.cells import is_missing
-from ...io.tables.columns import SPACES
+from ...io.tables.columns import SPACES, fold_spelling
 from ...io.tables.encoders import PROBES, Encode, describe_truncation, is_same_encoder, load
 from ...io.tables.hashing import Cell, hash_to_bucket
 from ...io.tables.label_sets import split_cell
@@ -88,10 +88,7 @@ class Cells:
                 vectors = _convert_column(name, lists, self._table.lengths[name])
                 values[:, list(positions.values())] = vectors[:, list(map(int, positions))]
             else:
-                angles = [_compute_angles(name, cell) for cell in cells[name]]
-                for source, i in self.columns[name].items():
-                    sin_or_cos = (np.sin, np.cos)[int(source.key)]
-                    values[:, i] = sin_or_cos([row[source.kind] for row in angles]).round(12)
+                self._mark_times(name, cells[name], values)
 
         for i, source_position in self._duplicates:  # a column that was named twice
             values[:, i] = values[:, source_position]
@@ -110,12 +107,28 @@ class Cells:
         n_buckets = self._table.lengths.get(name)
         for row, labels in enumerate(self.read_words(name, cells)):
             for label in labels:
-                key = label if n_buckets is None else hash_to_bucket(label, n_buckets)
-                i = positions.get(key)
-                if i is not None:
+                if n_buckets is None:
+                    i = _find_position(label, positions)
+                else:
+                    i = positions.get(hash_to_bucket(label, n_buckets), -1)
+                if i >= 0:
                     values[row, i] = 1.0
                 elif n_buckets is None and Source(name, "word", label) not in self._table.ones:
                     warn(f"word {name}", f"column '{name}' has the label {label!r:.80}, which is new and is ignored")
+
+    def _mark_times(self, name: str, cells: Sequence[Any], values: FloatArray) -> None:
+        """Set the cyclic features of times, and the indicator of an empty time if the table has that indicator."""
+        has_gaps = name in self._missing_positions
+        angles = [
+            None if has_gaps and (_is_empty(cell) or is_missing(cell)) else _compute_angles(name, cell)
+            for cell in cells
+        ]
+        for source, i in self.columns[name].items():
+            if source.kind == "missing":
+                values[:, i] = [row is None for row in angles]
+            else:
+                waves = (np.sin, np.cos)[int(source.key)]([row[source.kind] if row else np.nan for row in angles])
+                values[:, i] = np.nan_to_num(waves).round(12)
 
     def _impute_numbers(self, name: str, cells: Sequence[Any], values: FloatArray, warn: Warn) -> FloatArray:
         """Return a column's numbers (n,) with the table's mean imputed, and set missing indicators in ``values``."""
@@ -207,9 +220,10 @@ def _find_position(cell: Any, positions: Mapping[Any, int]) -> int:
     for word in (normalise_cell(cell), str(cell)):
         if word in positions:
             return positions[word]
-    if not isinstance(cell, int | float | np.number):
-        return -1
-    codes = [i for word, i in positions.items() if word.isdecimal() and int(word) == cell]
+    if isinstance(cell, int | float | np.number):
+        codes = [i for word, i in positions.items() if word.isdecimal() and int(word) == cell]
+    else:
+        codes = [i for word, i in positions.items() if fold_spelling(word) == fold_spelling(normalise_cell(cell))]
     return codes[0] if len(codes) == 1 else -1
 
 

@@ -16,7 +16,7 @@ from ...errors import BadParameter
 from ...io.tables.encoders import name_encoder
 from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.hashing import hash_table_rows
-from ...io.tables.nested import flatten_columns, list_fields, list_nested_columns
+from ...io.tables.nested import flatten_columns, list_fields, list_nested_columns, parse_json_columns
 from ...numerics.sparse_rows import ENTRY, Entries, SparseRows, is_scipy
 from ...problem import Preparation
 from ...protocol import FloatArray, Problem
@@ -222,6 +222,7 @@ class Rows:
         """Return the columns of a data frame or a list of dicts under the policy's names; None for other inputs."""
         if is_frame(requests):
             if not self._columns.keys() <= set(requests.columns):
+                requests = requests.assign(**parse_json_columns(requests, self._columns, whole=self._columns))
                 requests = flatten_columns(requests, list_nested_columns(requests, self._columns, whole=self._columns))
             names = self._match_names({name: name for name in requests.columns})
             if self._columns.keys() <= names.keys():

@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
+from dataclasses import replace
 from functools import partial
+from typing import Any, TypeVar
 
 import numpy as np
 
 from ...errors import BadParameter
+from ...io.tables.columns import fold_spelling
 from ...io.tables.encoders import is_same_encoder
+from ...io.tables.table import match_key
+from ...io.tables.times import CYCLES
 from ...numerics.sparse_rows import Entries, SparseRows
 from ...problem import INDICATORS, Preparation, Source
 from ...protocol import FloatArray, Problem
+from ...text.wording import join_first_names
 from .cells import Warn
+
+T = TypeVar("T")
 
 
 def standardise_features(table: Preparation, values: FloatArray) -> FloatArray:
@@ -29,7 +37,7 @@ def make_rescaler(
     if policy_table is None or other.preparation is None:
         return np.asarray
 
-    other_table = other.preparation()
+    other_table = _adopt_spellings(other.preparation(), policy_table)
     if policy_table.encoder and other_table.encoder and not is_same_encoder(policy_table.probe, other_table.probe):
         raise BadParameter(f"{label} has another encoder than the policy: declare it with '{policy_table.encoder}'")
     if policy_table.hashed != other_table.hashed:
@@ -45,15 +53,18 @@ def make_rescaler(
     positions = {source: i for i, source in enumerate(other_table.sources)}
     encoded = {(source.column, source.kind) for source in (*positions, *other_table.ones) if source.kind in INDICATORS}
     encoded |= {(column, "missing") for column in other_table.fills}
-    encoded |= {(source.column, "missing") for source in positions if source.kind == "number"}
+    encoded |= {(source.column, "missing") for source in positions if source.kind in ("number", *CYCLES)}
     constants = {
         source: _find_constant(other_table, source, encoded)
         for source in policy_table.sources
         if source not in positions
     }
-    if None in constants.values():
-        warn(label, f"{label} has other features than the policy's table: they are taken by position")
-        return np.asarray
+    if unknown := [source.column for source, value in constants.items() if value is None]:
+        names = join_first_names([*dict.fromkeys(source.column for source in other_table.sources)], "and")
+        raise BadParameter(
+            f"{label} lacks the policy's feature '{unknown[0]}', or encodes it in another way. Its features are "
+            f"{names}: give its columns the names and types of the policy's table"
+        )
 
     ratios = np.array([_compute_unit_ratio(other_table, policy_table, source) for source in policy_table.sources])
     same_scale = np.array_equal([policy_table.mean, policy_table.sd], [other_table.mean, other_table.sd])
@@ -74,13 +85,39 @@ def make_rescaler(
 
     def rescale(x: FloatArray) -> FloatArray:
         raw = np.append(x[: len(positions)] * other_table.sd + other_table.mean, 0.0)
-        values = raw[other_positions] + constant_values
-        values *= np.where(values < -0.999 * 2**63, 1.0, ratios)  # an empty time is -2**63 in every unit
+        values = (raw[other_positions] + constant_values) * ratios
         return standardise_features(policy_table, np.where(raw[missing_indicators] > 0.5, fills, values))
 
     if other.context is not None and other.context.sparse:
         return partial(_rescale_entries, rescale, len(positions))
     return rescale
+
+
+def _adopt_spellings(table: Preparation, target: Preparation) -> Preparation:
+    """Return a preparation whose columns and categories are spelt as in the target, such as age for Age."""
+    columns = _match_spellings([*table.fills, *_list_columns(table)], _list_columns(target), match_key)
+    renamed = [
+        source._replace(column=columns.get(source.column, source.column)) for source in (*table.sources, *table.ones)
+    ]
+    matches = _match_spellings(renamed, target.sources, lambda source: (*source[:2], fold_spelling(str(source.key))))
+    sources = tuple(matches.get(source, source) for source in renamed)
+
+    fields: dict[str, Any] = {
+        field: {columns.get(name, name): value for name, value in getattr(table, field).items()}
+        for field in ("fills", "separators", "time_units")
+    }
+    return replace(table, sources=sources[: len(table.sources)], ones=sources[len(table.sources) :], **fields)
+
+
+def _list_columns(table: Preparation) -> list[str]:
+    return [source.column for source in (*table.sources, *table.ones)]
+
+
+def _match_spellings(names: Iterable[T], known: Iterable[T], fold: Callable[[T], object]) -> dict[T, T]:
+    """Map each name that is not ``known`` to the known name that is left over, if ``fold`` makes the two equal."""
+    given, wanted = dict.fromkeys(names), dict.fromkeys(known)
+    left_over = {fold(name): name for name in wanted if name not in given}
+    return {name: left_over.pop(fold(name)) for name in given if name not in wanted and fold(name) in left_over}
 
 
 def _compute_unit_ratio(table: Preparation, target: Preparation, source: Source) -> float:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import unicodedata
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -100,7 +102,7 @@ def clean_columns(
         elif near_duplicates is not None:
             remarks.append(
                 f"column {quote_cell(name)} has {quote_cell(near_duplicates[0])} and {quote_cell(near_duplicates[1])}, "
-                "which count as two"
+                "which count as one category"
             )
 
     marks = {numbers.mark for numbers in numeric.values()} - {None}
@@ -132,7 +134,7 @@ def is_number(column: pd.Series) -> bool:
 
 def is_lists(column: pd.Series) -> bool:
     """Return whether a column holds lists, such as an embedding."""
-    filled = column.dropna()
+    filled = column.dropna() if column.dtype.kind == "O" else column[:0]
     return len(filled) > 0 and isinstance(filled.iloc[0], list | tuple | np.ndarray)
 
 
@@ -190,14 +192,32 @@ def _pick_examples(plain: pd.Series) -> Iterator[str]:
         plain = plain[~matches]
 
 
+@lru_cache(maxsize=4 * MOST_CHOICES)  # a policy compares each unknown word with all its categories
+def fold_spelling(word: str) -> str:
+    """Return a word without its letter case, character width, further spaces and final point.
+
+    A single letter keeps its case, because codes such as a and A differ.
+    """
+    plain = " ".join(unicodedata.normalize("NFKC", word).rstrip(". ").split())
+    return plain.casefold() if len(plain) > 1 else plain or word
+
+
 def find_near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
-    """Find two words that differ only in letter case, character width, spaces or a final point."""
+    """Find two spellings of one word: see `fold_spelling`."""
     seen: dict[str, str] = {}
     for word in words:
-        other = seen.setdefault(" ".join(unicodedata.normalize("NFKC", word).casefold().rstrip(". ").split()), word)
-        if other != word:
+        if (other := seen.setdefault(fold_spelling(word), word)) != word:
             return other, word
     return None
+
+
+def choose_spellings(counts: Mapping[str, int]) -> dict[str, str]:
+    """Map the rarer spellings of each word to the most frequent spelling. Very many words are ids, and stay apart."""
+    if len(counts) > MOST_CHOICES:
+        return {}
+    words = sorted(counts, key=lambda word: (-counts[word], word))
+    usual = {fold_spelling(word): word for word in reversed(words)}
+    return {word: spelling for word in words if (spelling := usual[fold_spelling(word)]) != word}
 
 
 def _guess_decimal_mark(separator: str, numbers: _NumericTexts) -> str | None:
@@ -213,8 +233,26 @@ def _guess_decimal_mark(separator: str, numbers: _NumericTexts) -> str | None:
     return "."
 
 
+def has_rounded_ids(column: pd.Series) -> bool:
+    """Return whether a column has floats of the size of 64-bit ids, which a float cannot hold exactly."""
+    return column.dtype.kind == "f" and bool(column.abs().between(2**53, 2**64).any())
+
+
+def restore_digits(floats: pd.Series, cells: Iterable[Any]) -> pd.Series:
+    """Return the floats as nullable integers, if the cells that they were read from are whole numbers of 64 bits."""
+    import pandas as pd
+
+    with suppress(TypeError, ValueError, OverflowError):
+        integers = [None if empty else int(str(cell)) for cell, empty in zip(cells, floats.isna(), strict=True)]
+        return pd.Series(integers, floats.index, "UInt64" if floats.max() >= 2**63 else "Int64", floats.name)
+    return floats
+
+
 def convert_to_plain_types(frame: pd.DataFrame) -> pd.DataFrame:
-    """Convert categories, Arrow's and nullable types, decimals, dates and bytes to the types that NumPy has."""
+    """Convert categories, Arrow's and nullable types, decimals, dates and bytes to the types that NumPy has.
+
+    Whole numbers above 2**53 beside gaps become nullable integers, because floats would merge them.
+    """
     import pandas as pd
 
     return pd.DataFrame({name: _convert_to_plain_type(frame[name]) for name in frame.columns}, index=frame.index)
@@ -233,7 +271,8 @@ def _convert_to_plain_type(column: pd.Series) -> pd.Series:
     kind = pd.api.types.infer_dtype(column, skipna=True)
     if kind in ("integer", "floating", "boolean", "decimal", "mixed-integer-float"):
         if kind == "decimal" or column.isna().any():
-            return pd.Series(column.to_numpy(dtype=np.float64, na_value=np.nan), column.index)
+            floats = pd.Series(column.to_numpy(dtype=np.float64, na_value=np.nan), column.index)
+            return restore_digits(floats, column) if has_rounded_ids(floats) else floats
         return pd.Series(column.to_numpy(), column.index).infer_objects()
     if kind == "bytes":  # words, from scipy.io.arff, h5py or SAS files
         return column.map(lambda word: word.decode(errors="backslashreplace"), na_action="ignore").infer_objects()

@@ -54,7 +54,7 @@ def find_separator(table: Table, name: str) -> str | None:
     if not is_words(column):
         return None
 
-    cells = {*map(str, column.tolist())} - {""}
+    cells = {*map(str, column.unique() if column.dtype == "str" else column)} - {""}
     if cells and all(map(_LIST_OF_WORDS.fullmatch, cells)):
         return SEPARATORS[0]
     separator = _choose_separator(cells)

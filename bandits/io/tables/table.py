@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import math
-import re
 import unicodedata
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from ...errors import BadParameter, warn_at_caller
+from ...errors import BadParameter
 from ...protocol import FloatArray, IntArray
 from ...shell import shell_quote
 from .cells import is_missing, parse_numbers, quote_cell
-from .columns import MOST_CHOICES, clean_columns, is_lists, is_words
+from .columns import MOST_CHOICES, choose_spellings, clean_columns, is_lists, is_words
 from .size import check_size
 from .sparse_columns import SparseColumn
-from .times import SAMPLE_CELLS, list_time_readings, parse_iso_dates, parse_times
+from .times import list_time_readings, parse_iso_dates, parse_times
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -62,7 +62,6 @@ class Table:
         labels: For numeric columns parsed from text, a function that recovers the text for `as_written` on demand.
         schema: Roles of columns that the file declares.
         sparse: Further columns, which are 0 in most rows, and which `with_columns` moves into the frame.
-        read_exact: Reads the uncleaned frame again, with whole numbers that stay whole beside gaps; or None.
     """
 
     name: str
@@ -75,6 +74,9 @@ class Table:
     schema: Schema = field(default_factory=Schema)
     sparse: Mapping[str, SparseColumn] = field(default_factory=dict)
     read_exact: Callable[[], Any] | None = None
+
+    def warn_of_json(self, name: str) -> None:
+        """Do nothing."""
 
     def __len__(self) -> int:
         return len(self.frame)
@@ -186,17 +188,13 @@ class Table:
             return self.labels[name]()
         return self.column(name)
 
-    def warn_of_json(self, name: str) -> None:
-        """Warn if most cells of a column are JSON objects or Python's dicts, which are read as texts, and differ."""
-        texts = [cell.replace(" ", "") for cell in self.column(name).dropna()[:SAMPLE_CELLS] if isinstance(cell, str)]
-        quotes = "\"'" if ".csv" in self.name.lower() else '"'  # a data frame's dicts become texts only on request
-        objects = [text for text in texts if re.match(rf"\{{\s*([{quotes}]).*\1:", text)]
-        if 2 * len(objects) > len(texts) - texts.count("{}") and self.column(name).dropna().astype(str).nunique() > 1:
-            kind, parse = ("dicts", "ast.literal_eval") if objects[0][1] == "'" else ("JSON objects", "json.loads")
-            warn_at_caller(
-                f"column {name!r} holds {kind} as texts, which count as categories or ids, or are left out: to use "
-                f"their fields, pass a data frame in which the column is frame[{name!r}].dropna().map({parse})"
-            )
+    def as_categories(self, name: str) -> pd.Series:
+        """Return a column like `as_written`, with one spelling for each category: see `choose_spellings`."""
+        column = self.as_written(name)
+        if not is_words(column) or is_lists(column):
+            return column
+        usual = choose_spellings(Counter(cell for cell in column.to_numpy(dtype=object) if isinstance(cell, str)))
+        return column.replace(usual) if usual else column
 
     def rows(self, wanted: Any) -> Table:
         """Return the table with only the rows where ``wanted`` is true."""
@@ -232,12 +230,6 @@ class Table:
         location = f"{self.name}: column {quote_cell(name)}"
         if what == "features" and (dates := parse_iso_dates(column)) is not None:
             column = dates
-        if isinstance(column.dtype, np.dtype) and column.dtype.kind in "mM" and column.hasnans:
-            value, kind = ("a time so long ago", "dates") if column.dtype.kind == "M" else ("so negative", "durations")
-            warn_at_caller(
-                f"{location} has empty cells, which count as {value} that the other {kind} hardly differ: "
-                f"fill in these {kind}, or leave the column out"
-            )
 
         if is_words(column):
             decimal = None
@@ -257,6 +249,8 @@ class Table:
             raise BadParameter(
                 f"{location} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}"
             ) from error
+        if column.dtype.kind in "mM":  # NumPy stores an empty time as a huge negative number
+            values = np.where(column.isna(), np.nan, values)
 
         if empty is None:
             invalid_rows = np.flatnonzero(~np.isfinite(values))
@@ -324,9 +318,10 @@ class Table:
         Args:
             name: Name of the column.
             what: What a value is, such as "arm", for messages.
-            most: The largest allowed number of distinct values.
+            most: The largest allowed number of distinct values. With another limit, the values are ids, in which
+                letter case matters.
         """
-        column = self.as_written(name)
+        column = self.as_categories(name) if most == MOST_CHOICES else self.as_written(name)
         location = f"{self.name}: column {quote_cell(name)}"
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
         missing = np.flatnonzero(column.isna().to_numpy())
@@ -355,21 +350,43 @@ class Table:
         return values, np.array([index_by_value[value] for value in distinct.tolist()], dtype=np.int64)[codes]
 
 
+def compute_exact_moments(column: FloatArray) -> tuple[float, float]:
+    """Compute the mean and the standard deviation by exact sums, which give the same bits on any machine.
+
+    Raises:
+        BadParameter: The squares of the numbers overflow.
+    """
+    if (largest := np.abs(column).max()) > 1e150:
+        raise BadParameter(f"a feature has the value {largest:g}, too large to standardise: rescale its column")
+    mean = math.fsum(column.data) / len(column)
+    return mean, math.sqrt(math.fsum(((column - mean) ** 2).data) / len(column))
+
+
 def standardise_columns(features: FloatArray, name: str) -> FloatArray:
-    """Scale the varying columns to mean 0 and standard deviation 1. Exact sums give the same bits on any machine.
+    """Scale the varying columns to mean 0 and standard deviation 1.
 
     Raises:
         BadParameter: No column varies. The message calls the table ``name``.
     """
     columns = []
-    for column in features.T.tolist():
-        mean = math.fsum(column) / len(column)
-        sd = math.sqrt(math.fsum((x - mean) ** 2 for x in column) / len(column))
-        if min(column) < max(column) and sd > 0:
-            columns.append([(x - mean) / sd for x in column])
+    for column in features.T:
+        mean, sd = compute_exact_moments(column)
+        if column.min() < column.max() and sd > 0:
+            columns.append((column - mean) / sd)
     if not columns:
         raise BadParameter(f"{name} has no feature that varies: an agent could learn nothing from it")
     return np.ascontiguousarray(np.array(columns).T)
+
+
+def is_mostly_words(column: pd.Series) -> bool:
+    """Return whether most different cells are words, other than yes and no. A few words among numbers are typos."""
+    if is_lists(column) or not is_words(column):
+        return False
+    cells = [str(cell) for cell in column.dropna().unique()]
+    if all(cell.lower() in YES for cell in cells):
+        return False
+    filled = [cell for cell in cells if not is_missing(cell)]
+    return 2 * sum(parse_numbers([cell]) is None for cell in filled) > len(filled)
 
 
 def sort_numerically(labels: list[Any]) -> list[Any]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import calendar
 import re
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal, get_args
 
 import numpy as np
 
@@ -15,6 +15,9 @@ from .dates import looks_like_date, parse_readings
 if TYPE_CHECKING:
     import pandas as pd
 
+Cycle = Literal["hour", "weekday", "month"]
+CYCLES = get_args(Cycle)
+YEAR = 360  # days
 SAMPLE_CELLS = 200  # distinct cells used to detect a column of dates
 MIN_DIGITS = 3  # in a date or a time, as in 9:30; counting digits is much faster than parsing
 WEEKDAYS = tuple(calendar.day_name)
@@ -148,20 +151,24 @@ def _normalise_name(name: object) -> str:
     return " ".join(re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])|\(.*", " ", str(name)))).lower()
 
 
-def make_cyclic_features(times: pd.Series) -> dict[str, list[FloatArray]]:
+def make_cyclic_features(times: pd.Series) -> dict[Cycle, list[FloatArray]]:
     """Return cyclic features of times: a sine and a cosine for each of hour, weekday and month that varies.
 
-    The two features are a position on a circle, so that midnight is near to both 11 pm and 1 am.
+    The two features are a position on a circle, so that midnight is near to both 11 pm and 1 am. A missing time is at
+    the centre.
     """
-    phases = {
+    phases: dict[Cycle, pd.Series] = {
         "hour": (times.dt.hour + times.dt.minute / 60) / 24,
         "weekday": times.dt.day_of_week / 7,
         "month": (times.dt.month - 1) / 12,
     }
+    if (times.max() - times.min()).days < YEAR:  # in a shorter table, the month is a trend and not a season
+        del phases["month"]
 
     features = {}
     for name, phase in phases.items():
         if phase.nunique() > 1:
             angle = 2 * np.pi * phase.to_numpy(np.float64)
-            features[name] = [np.sin(angle).round(12), np.cos(angle).round(12)]  # the same on every machine
+            waves = np.nan_to_num([np.sin(angle), np.cos(angle)])
+            features[name] = list(waves.round(12))  # the same on every machine
     return features

@@ -1,37 +1,38 @@
-"""Context features of a click log: choose the usable columns, and convert them to numbers."""
+"""Context features of a click log: leave out ids and outcomes, and encode the other columns as for any table."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Any, Literal, cast
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING, Literal
 
-import numpy as np
-
-from bandits.errors import warn_at_caller
-from bandits.io.tables.columns import is_lists, is_number
-from bandits.io.tables.files import asks_for_all, is_file, read_sparse_table
-from bandits.io.tables.identifiers import find_numeric_ids
+from bandits.errors import BadParameter
+from bandits.io.tables.columns import MOST_CHOICES, is_lists, is_number, is_words
+from bandits.io.tables.files import asks_for_all
+from bandits.io.tables.identifiers import FEW_ROWS, find_numeric_ids, is_identifier
+from bandits.io.tables.label_sets import find_separator
+from bandits.io.tables.nested import split_json_columns
 from bandits.io.tables.table import Table, match_key
-from bandits.io.tables.times import UnreadableTimes, make_cyclic_features, parse_times
-from bandits.problem import Preparation, Source
+from bandits.io.tables.times import CYCLES, UnreadableTimes, parse_times
+from bandits.problem import Source
 from bandits.protocol import FloatArray
-from bandits.text.wording import count, join_first_names, join_names
+from bandits.text.headings import ID_NAME, normalise_heading
+from bandits.text.wording import join_first_names
 
 from .._tables.data import OUTCOME, PROPENSITY, to_snake_case
-from .._tables.rows import impute_mean, record_preparation
+from .._tables.features import FEW_CATEGORIES, Encoding, NoFeatures, are_categories, holds_words, read_words
+from .._tables.forms import Features, make_table_features
 
 if TYPE_CHECKING:
     import pandas as pd
 
-
-MAX_WORDS = 20  # distinct values of a categorical feature
-YEAR = 360  # days
-MAX_FEATURES = 10  # limit on default features: linear agents take time quadratic in the number of features
-_MOST_NAMED = 20  # columns in a note or warning
+_MOST_NAMED = 20  # columns in a note
+_SAMPLE_ROWS = 1000
 _OUTCOME_RECORDS = OUTCOME | {"outcome", "outcomes", "result", "results", "response", "feedback", "rewards"}
 
 FeatureNames = Sequence[str] | Literal["all"] | None
+Roles = tuple[str, str, str | None]  # the columns of the action, the reward and the propensity
 
 
 def list_feature_names(features: FeatureNames) -> tuple[str, ...] | None:
@@ -42,208 +43,116 @@ def list_feature_names(features: FeatureNames) -> tuple[str, ...] | None:
 
 
 def select_features(
-    log: Table, other_columns: Sequence[str], requested: tuple[str, ...] | None, reward: FloatArray
-) -> tuple[dict[str, list[FloatArray]], dict[str, str | None]]:
-    """Return the features by the name of their column, and the columns that were left out, with the reason.
+    log: Table, roles: Roles, requested: tuple[str, ...] | None, *, hashing: bool = False
+) -> tuple[Table, list[str], dict[str, str]]:
+    """Choose the ``requested`` columns, or by default all columns that describe a visitor before the choice.
 
-    The candidates are the ``requested`` columns, or by default the usable ``other_columns``. ``reward`` is (n,).
-    The reason is None for a column that only `MAX_FEATURES` keeps out.
+    Returns:
+        The log, in which the chosen times and JSON objects are parsed; the chosen columns; and the reason for each
+        column that was left out.
     """
-    columns: dict[str, list[FloatArray]] = {}
-    left_out: dict[str, str | None] = {}
-    takes_all = asks_for_all(log, requested)
-    names = other_columns if requested is None or takes_all else log.find_features(requested)
-    for name in names:
-        reason = explain_exclusion(log, name, reward, takes_all=takes_all) if requested is None or takes_all else None
-        if reason is not None:
-            left_out[name] = reason
-            continue
+    if asks_for_all(log, requested):
+        requested = None
+    log = split_json_columns(log, requested, whole=filter(None, roles))
+    candidates = log.others(*roles) if requested is None else log.find_features(requested)
+    listed = set(map(match_key, requested or ()))
+    reward_column = log.find(roles[1])
+    reward = log.numbers(reward_column, "rewards")
 
-        numbers = encode_column(log, name, log.column(name))
-        varying = {feature: [part for part in parts.values() if _varies(part)] for feature, parts in numbers.items()}
-        varying = {feature: parts for feature, parts in varying.items() if parts}
-        if not varying:
-            left_out[name] = "always the same"
-        for feature, parts in varying.items():
-            if requested is None and sum(map(len, columns.values())) + len(parts) > MAX_FEATURES:
-                left_out[feature] = None
-            else:
-                columns[feature] = parts
-
-    for name in names if requested is None or takes_all else ():
-        if name in columns or not columns:
-            log.warn_of_json(name)
-    return columns, left_out
-
-
-def _is_outcome_record(path: str, reward_record: str) -> bool:
-    """Return whether a record is named like an outcome, and lies beside the reward, unlike ``previous.outcome``."""
-    outer, _, name = path.rpartition(".")
-    return to_snake_case(name) in _OUTCOME_RECORDS and (not outer or f"{reward_record}.".startswith(f"{outer}."))
-
-
-def warn_of_outcomes(log: Table, used: Iterable[str], reward: str, requested: Iterable[str] | None) -> None:
-    """Warn of each feature that is named like an outcome, in the reward's record or in a record that is named so, too.
-
-    A feature that the user has listed gets no warning.
-    """
-    record = log.find(reward).rpartition(".")[0]
-    listed = {match_key(name) for name in requested or () if to_snake_case(name) not in _OUTCOME_RECORDS}
-    listed.discard(match_key(record))
-    for name in used:
-        parent, _, field = name.rpartition(".")
-        is_later = name.startswith(f"{record}.") or _is_outcome_record(parent, record)
-        is_outcome = is_later and to_snake_case(field) in OUTCOME | PROPENSITY
-        if is_outcome and listed.isdisjoint([match_key(name), match_key(parent)]):
-            warn_at_caller(
-                f"column '{name}' is a feature, but seems to be known only after the choice, like the reward "
-                f"'{reward}': list only the columns that were known before the choice in features"
+    reasons = {}
+    for name in candidates:
+        if match_key(name) not in listed and _is_named_like_outcome(name, reward_column, log.column(name)):
+            reasons[name] = "known only afterwards, by its name"
+        elif requested is None:
+            reasons[name] = _explain_exclusion(log, name, reward, hashing)
+        elif not hashing and log.times(name) is None and (reason := _describe_free_words(log, name)):
+            raise ValueError(
+                f"{log.name}: column '{name}' holds {reason}, expected categories. Leave it out of the features, or "
+                "pass encoder='hashing'."
             )
 
-
-def describe_left_out(left_out: Sequence[str], over_limit: Sequence[str]) -> tuple[str | None, list[str]]:
-    """Return a note on all columns that are no features, and the warning of those that exceed `MAX_FEATURES`."""
-    sentences = []
-    warnings = []
-    if over_limit:
-        warnings.append(
-            f"the default context has at most {MAX_FEATURES} features, one for each number or category, and leaves out "
-            f"{_join_columns(over_limit)}. Pass features='all', or list the columns"
-        )
-        sentences.append(f"Warning: {warnings[0]}.")
-    if unsuitable := [column for column in left_out if column not in over_limit]:
-        sentences.append(f"Left out: {_join_columns(unsuitable)}.")
-    return " ".join(sentences) or None, warnings
+    names = [name for name in dict.fromkeys(candidates) if not reasons.get(name)]
+    times = {name: parsed for name in names if (parsed := log.times(name)) is not None}
+    left_out = {name: reason for name, reason in reasons.items() if reason}
+    return replace(log, frame=log.frame.assign(**times)), names, left_out
 
 
-def _join_columns(names: Sequence[str]) -> str:
-    more = [f"{len(names) - _MOST_NAMED:,} more"] if len(names) > _MOST_NAMED else []
-    return join_names([*names[:_MOST_NAMED], *more], "and")
-
-
-def describe_imputation(log: Table, feature_names: Iterable[str]) -> str | None:
-    """Return a note that names the features with missing numbers; None if no number is missing."""
-    columns = [name for name in feature_names if name in log.frame.columns and is_number(log.frame[name])]
-    if incomplete := [name for name in columns if log.frame[name].isna().any()]:
-        return f"Missing numbers are replaced by the mean, with an indicator: {join_first_names(incomplete, 'and')}."
+def encode_features(log: Table, names: Sequence[str]) -> Features | None:
+    """Return the dense contexts from the columns that `select_features` has chosen; None if no column varies."""
+    words = [name for name in names if is_words(log.column(name)) and not is_lists(log.column(name))]
+    categories = [name for name in words if has_few_values(log, name) and not find_separator(log, name)]
+    with suppress(NoFeatures):
+        return make_table_features(log, names, Encoding(tuple(categories), cyclic_times=True), True, "dense")
     return None
 
 
-def standardise_log_columns(columns: Sequence[FloatArray] | FloatArray) -> FloatArray:
-    """Standardise varying columns to mean 0 and standard deviation 1, and append an intercept: (n, d).
+def has_few_values(log: Table, name: str) -> bool:
+    """Return whether a column has so few different values that they are categories in a log of any length."""
+    return bool(log.column(name).nunique() <= FEW_CATEGORIES)
 
-    The moments are rounded, so that they are equal on every machine; logs are too long for exact sums.
+
+def name_feature(source: Source) -> str:
+    """Return the name under which notes list a feature: its column, or a part of a time, as in "hour of visited_at"."""
+    return f"{source.kind} of {source.column}" if source.kind in CYCLES else source.column
+
+
+def describe_left_out(left_out: Sequence[str]) -> str | None:
+    """Return a note on the columns that are no features; None if there are none."""
+    return f"Left out: {join_first_names(left_out, 'and', most=_MOST_NAMED)}." if left_out else None
+
+
+def _is_named_like_outcome(name: str, reward: str, column: pd.Series) -> bool:
+    """Return whether a column is named like an outcome, or lies in a record that is, such as ``outcome.seconds``.
+
+    Only the records beside the reward count. So ``previous.clicked`` and ``previous.outcome.clicked`` are features.
     """
-    table = np.empty((len(columns[0]), len(columns) + 1))
-    for i, column in enumerate(columns):
-        mean, sd = _compute_rounded_moments(column)
-        table[:, i] = (column - mean) / sd
-    table[:, -1] = 1.0
-    return table
+    record, _, field = name.rpartition(".")
+    outer, _, record_name = record.rpartition(".")
+    if to_snake_case(record_name) in _OUTCOME_RECORDS and (not outer or reward.startswith(f"{outer}.")):
+        return True
+    words = (_OUTCOME_RECORDS if is_lists(column) else OUTCOME) | PROPENSITY
+    return record in ("", reward.rpartition(".")[0]) and to_snake_case(field) in words
 
 
-def make_lazy_preparation(
-    data: str, digest: str | None, decimal: str | None, feature_names: tuple[str, ...]
-) -> Callable[[], Preparation] | None:
-    """Return the `Problem.preparation` of a log, as a function that reads the file again only when called."""
-    if not feature_names or not is_file(data):
-        return None
-    return partial(_read_preparation, data, digest, decimal, feature_names)
-
-
-@lru_cache(maxsize=4)
-def _read_preparation(
-    data: str, digest: str | None, decimal: str | None, feature_names: tuple[str, ...]
-) -> Preparation:
-    log = read_sparse_table(data, digest, decimal)
-    numbers: dict[str, dict[Source, FloatArray]] = {}
-    # A feature is a column, or a part of a time column, such as "hour of visited_at".
-    columns = [feature if feature in log.columns else feature.partition(" of ")[2] for feature in feature_names]
-    for name in dict.fromkeys(columns):
-        numbers |= encode_column(log, name, log.column(name))
-    return record_preparation(
-        (part for feature in feature_names for part in numbers[feature].items()),
-        _compute_rounded_moments,
-        keeps=_varies,
-    )
-
-
-def _varies(column: FloatArray) -> bool:
-    return bool(column.std() > 0)
-
-
-def _compute_rounded_moments(column: FloatArray) -> tuple[float, float]:
-    return float(f"{column.mean():.10g}"), float(f"{column.std():.10g}")
-
-
-def encode_column(log: Table, name: str, column: pd.Series) -> dict[str, dict[Source, FloatArray]]:
-    """Encode a column of numbers, lists, times or words. Return the numeric columns, grouped by feature name."""
-    if is_lists(column):
-        return {name: {Source(name, "list", i): x for i, x in enumerate(np.ascontiguousarray(log.vectors(name).T))}}
-
-    if (times := log.times(name)) is not None:
-        if missing := int(times.isna().sum()):
-            raise ValueError(
-                f"{log.name}: column '{name}' is empty in {count(missing, 'row')}, expected a time in every row"
-            )
-        parts = make_cyclic_features(times)
-        if (times.max() - times.min()).days < YEAR:  # in a shorter log, the month is a trend and not a season
-            parts.pop("month", None)
-        return {
-            f"{part} of {name}": {Source(name, cast(Any, part), i): wave for i, wave in enumerate(waves)}
-            for part, waves in parts.items()
-        }
-
-    if is_number(column):
-        return {name: impute_mean(name, log.numbers(name, empty=np.nan))}
-
-    texts = column.astype(object).where(column.notna(), "").astype(str).to_numpy(dtype=object)
-    words = sorted(set(texts))
-    if len(words) > MAX_WORDS + ("" in words):
-        raise ValueError(
-            f"{log.name}: column '{name}' holds {len(words):,} different words, expected at most {MAX_WORDS} "
-            "categories. Merge some, or leave it out of --features."
-        )
-    return {name: {Source(name, "word", word): (texts == word).astype(np.float64) for word in words}}
-
-
-def explain_exclusion(
-    log: Table, name: str, reward: FloatArray, *, hashing: bool = False, takes_all: bool = False
-) -> str | None:
-    """Return why a column cannot be a feature, or None.
-
-    With ``hashing``, any number of categories is allowed. With ``takes_all``, so are lists and missing numbers.
-    """
+def _explain_exclusion(log: Table, name: str, reward: FloatArray, hashing: bool) -> str:
+    """Return why the values of a column make it no default feature, or an empty text. Hashing takes ids and texts."""
     column = log.column(name)
-    if to_snake_case(name) in OUTCOME | PROPENSITY:
-        return "known only afterwards, by its name"
     if column.isna().all():
         return "empty"
-    if is_lists(column):
-        return None if takes_all else "a list in every row: name it in features to use its numbers"
-    if _leaks_reward(column, reward):
+    has_lists = is_lists(column)
+    if _leaks_reward(column.astype(object).str.len() if has_lists else column, reward):
         return "known only afterwards: it changes only with a click"
+    if has_lists:
+        with suppress(BadParameter):
+            if find_separator(log, name) or log.vectors(name).size:
+                return ""
+        return "lists that are neither words nor equally many numbers"
 
     try:
-        has_times = parse_times(column) is not None
+        if parse_times(column) is not None:
+            return ""
     except UnreadableTimes as error:
         return error.reason
-    if hashing and not has_times and (not is_number(column) or find_numeric_ids(log, [name])):
-        return None
-
-    missing = int(column.isna().sum())
-    if missing and (has_times or (is_number(column) and not takes_all)):
-        remedy = "" if has_times else ": name it in features to impute its mean"
-        return f"empty in {count(missing, 'row')}{remedy}"
-    if has_times:
-        return None
     if not is_number(column):
-        n_words = column.nunique()
-        return f"{n_words:,} different words" if n_words > MAX_WORDS else None
-    may_be_id = column.is_monotonic_increasing or not (column % 1).any()
-    if may_be_id and column.is_unique and len(column) > MAX_WORDS:
+        return "" if hashing else _describe_free_words(log, name)
+    if hashing and find_numeric_ids(log, [name]):
+        return ""
+
+    values = column.dropna()
+    may_be_id = values.is_monotonic_increasing or (values == values.round()).all()
+    if len(values) > FEW_ROWS and may_be_id and values.is_unique:
         return "another number in every row, as an id has"
-    return None
+    return "an id" if len(values) > FEW_ROWS and is_identifier(log, name) else ""
+
+
+def _describe_free_words(log: Table, name: str) -> str:
+    """Count the words of a column of ids or free text. Return an empty text for categories, labels and numbers."""
+    if not holds_words(log, name) or has_few_values(log, name):
+        return ""
+    limit = MOST_CHOICES if ID_NAME.fullmatch(normalise_heading(name)) else len(log)
+    if are_categories(read_words(log, name), limit) or find_separator(log, name):
+        return ""
+    return f"{log.column(name).nunique():,} different words"
 
 
 def _leaks_reward(column: pd.Series, reward: FloatArray) -> bool:
@@ -251,12 +160,13 @@ def _leaks_reward(column: pd.Series, reward: FloatArray) -> bool:
 
     If the column were known beforehand, n departures would all fall on clicks with probability (click rate) ** n.
     """
-    no_reward = reward == 0
-    if not no_reward.any() or column[no_reward].nunique(dropna=False) > 1:
+    if column[:_SAMPLE_ROWS][reward[:_SAMPLE_ROWS] == 0].nunique() > 1:  # saves time on most columns
         return False
 
-    value_without_reward = column[no_reward].iloc[0]
-    is_empty = value_without_reward != value_without_reward
-    differs = column.notna() if is_empty else column != value_without_reward
-    n_departures = int(differs.sum())
-    return n_departures > 0 and bool((1 - no_reward.mean()) ** n_departures < 1e-3)
+    codes = column.factorize()[0]
+    without_reward = codes[reward == 0]
+    if not without_reward.size or (without_reward != without_reward[0]).any():
+        return False
+
+    n_departures = int((codes != without_reward[0]).sum())
+    return n_departures > 0 and bool((reward != 0).mean() ** n_departures < 1e-3)

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from bandits.io.tables.columns import is_lists
 from bandits.io.tables.files import asks_for_all, cache_reader, is_file, read_table
 from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.sparse_files import read_events
 from bandits.protocol import IntArray
-from bandits.text.wording import join_first_names
 
-from .._tables.features import Encoding, read_words
-from .._tables.forms import Features, choose_hashed_columns, make_hashed_features, make_sparse_features
+from .._tables.features import Encoding
+from .._tables.forms import Features, make_sparse_features, make_table_features
 from .clicks import ClickLog, build_click_log, find_roles
-from .features import MAX_WORDS, encode_column, explain_exclusion, warn_of_outcomes
+from .features import describe_left_out, has_few_values, select_features
 
 
 class HashedLog(NamedTuple):
@@ -56,35 +56,15 @@ def read_hashed_log(
 
     table = read_table(data, digest, decimal)
     roles = find_roles(table, action, reward, propensity)
-    left_out = {}
-    requested = features
-    takes_all = asks_for_all(table, features)
-    if features is None or takes_all:
-        rewards = table.numbers(roles[1], "rewards")
-        reasons = {
-            name: explain_exclusion(table, name, rewards, hashing=True, takes_all=takes_all)
-            for name in table.others(*roles)
-        }
-        left_out = {name: reason for name, reason in reasons.items() if reason}
-        features = tuple(name for name in reasons if name not in left_out)
-        model_features = None
-    else:
-        features = tuple(table.find_features(features))
-        model_features = features
+    table, names, left_out = select_features(table, roles, features, hashing=True)
+    contexts = make_table_features(table, names, Encoding(encoder=HASHING, cyclic_times=True), False, "sparse")
+    if note := describe_left_out([f"{name} ({reason})" for name, reason in left_out.items()]):
+        contexts = contexts._replace(note=f"{contexts.note} {note}")
 
-    warn_of_outcomes(table, features, roles[1], requested)
-    without_times = [name for name in features if table.times(name) is None]
-    kinds = choose_hashed_columns(table, without_times, Encoding(encoder=HASHING))
-    numbers = [encode_column(table, name, table.column(name)) for name in features if name not in kinds]
-    raw = [part for column in numbers for parts in column.values() for part in parts.items()]
-    cells = {name: read_words(table, name) for name in kinds}
-    contexts = make_hashed_features(data, len(table), raw, cells, kinds, "all")
-    if left_out:
-        exclusions = [f"{name} ({reason})" for name, reason in left_out.items()]
-        contexts = contexts._replace(note=f"{contexts.note} Left out: {join_first_names(exclusions, 'and')}.")
-
-    if model_features is not None:
-        model_features = tuple(
-            name for name in model_features if name not in kinds or table.column(name).nunique() <= MAX_WORDS
-        )
+    hashed = contexts.preparation.hashed if contexts.preparation else {}
+    model_features = tuple(
+        name
+        for name in names
+        if name not in hashed or (not is_lists(table.column(name)) and has_few_values(table, name))
+    )
     return HashedLog(build_click_log(table, action, reward, propensity, model_features, changing_pool), contexts)

@@ -11,20 +11,22 @@ period, so that a trend does not count as a gain. The variance is floored at the
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from itertools import groupby
 from typing import Any
 
 import numpy as np
 
-from bandits.io.tables.columns import is_number
+from bandits.io.tables.columns import is_lists, is_number, is_words
 from bandits.io.tables.table import Table
 from bandits.io.tables.times import MONTHS, WEEKDAYS
 from bandits.protocol import BoolArray, FloatArray, IntArray
 from bandits.text.wording import join_names
 
-from .features import MAX_WORDS
+from .._tables.features import FEW_CATEGORIES
 
 LEVEL = 0.025  # probability of reporting a rule where none exists, over all features together
 HOURS_PER_PART = 4  # length of a part of the day: shops and offices open and close near these boundaries
@@ -86,36 +88,37 @@ def find_best_rule(
 
     candidates = {name: _group_visitors(log, name) for name in features}
     grouped = {name: groups for name, groups in candidates.items() if groups is not None}
-    first_half = np.random.default_rng(0).permutation(len(action)) % 2 == 0
+    half = np.random.default_rng(0).permutation(len(action)) % 2
+    weight = 1 / propensity
+    centred = reward - reward.mean()
+    other_half_mean = (np.bincount(half, weight * centred, 2) / np.bincount(half, weight, 2))[1 - half]
+
     rule: dict[str, Any] | None = None
     for name, groups in grouped.items():
-        group = groups.code
-        shape = (len(groups), len(arms))
-        value, gain, weight = np.empty((3, len(action)))
-        cell_mean = None
+        baseline = other_half_mean
         if period is not None:
-            cell = np.unique(period * len(groups) + group, return_inverse=True)[1]
-            cell_mean = (np.bincount(cell, reward) / np.bincount(cell))[cell]
+            stratum = np.unique(period * len(groups) + groups.code, return_inverse=True)[1]
+            baseline = (np.bincount(stratum, centred) / np.bincount(stratum))[stratum]
+        excess = (centred - baseline) * weight
 
-        for train in (first_half, ~first_half):
-            group_means, arm_means, mean = _estimate_means(group, action, reward, 1 / propensity, train, shape)
-            test = ~train
-            baseline = mean if cell_mean is None else cell_mean[test]
-            follows_rule = action[test] == group_means.argmax(axis=1)[group[test]]
-            weighted_excess = (reward[test] - baseline) / propensity[test]
-            differs = 1 * follows_rule - (action[test] == arm_means.argmax())
-            value[test] = baseline + weighted_excess * follows_rule
-            gain[test] = weighted_excess * differs
-            weight[test] = differs / propensity[test]
+        # Each half is tested with the arms that are best in the other half.
+        shape = (2, len(groups), len(arms))
+        add_up = partial(_add_up_cells, (half * len(groups) + groups.code) * len(arms) + action, shape)
+        totals, weights = add_up(weight * reward), add_up(weight)
+        follows_rule = _choose_arms(totals, weights)[::-1, :, None] == np.arange(len(arms))
+        is_best_arm = _choose_arms(totals.sum(axis=1), weights.sum(axis=1))[::-1, None, None] == np.arange(len(arms))
+        differs = 1 * follows_rule - is_best_arm
 
-        min_variance = 0.0 if period is None else reward.var() * (weight**2).mean()
-        standard_error = np.sqrt(max(gain.var(), min_variance) / len(gain))
-        z = gain.mean() / standard_error if standard_error > 0 else 0.0
+        gain = (differs * add_up(excess)).sum() / len(action)
+        variance = (differs**2 * add_up(excess**2)).sum() / len(action) - gain**2
+        if period is not None:
+            variance = max(variance, reward.var() * (differs**2 * add_up(weight**2)).sum() / len(action))
+        z = gain / np.sqrt(variance / len(action)) if variance > 0 else 0.0
         p = float(ndtr(-z)) * len(grouped)
         # Noise on which the halves agree is a gain in both: without any pattern, the variance is up to twice as large.
         if ndtr(-z / np.sqrt(2)) * len(grouped) < LEVEL and (rule is None or p < rule["p"]):
-            all_rows = np.ones(len(action), dtype=np.bool_)
-            best = _estimate_means(group, action, reward, 1 / propensity, all_rows, shape)[0].argmax(axis=1)
+            value = reward.mean() + baseline + excess * follows_rule[half, groups.code, action]
+            best = _choose_arms(totals.sum(axis=0), weights.sum(axis=0))
             rules = [[arms[k], groups.describe(best == k)] for k in dict.fromkeys(best.tolist())]
             rule = {"feature": name, "show": rules, "mean": float(value.mean()), "p": p}
             rule["error"] = float(value.std() / np.sqrt(len(value)))
@@ -125,40 +128,35 @@ def find_best_rule(
     return rule
 
 
-def _estimate_means(
-    group: IntArray, action: IntArray, reward: FloatArray, weight: FloatArray, rows: BoolArray, shape: tuple[int, int]
-) -> tuple[FloatArray, FloatArray, float]:
-    """Return weighted mean rewards: by group and arm (G, K), by arm (K,), and overall; -inf where there is no row."""
-    code = group[rows] * shape[1] + action[rows]
-    size = shape[0] * shape[1]
-    total = np.bincount(code, weight[rows] * reward[rows], size).reshape(shape)
-    weights = np.bincount(code, weight[rows], size).reshape(shape)
+def _add_up_cells(cell: IntArray, shape: tuple[int, ...], values: FloatArray) -> FloatArray:
+    """Add up the values (n,) of the rows in each cell of an array. ``cell`` has each row's flat index."""
+    return np.bincount(cell, values, math.prod(shape)).reshape(shape)
 
-    means = np.full(shape, -np.inf)
-    arm_means = np.full(shape[1], -np.inf)
-    np.divide(total, weights, out=means, where=weights > 0)
-    np.divide(total.sum(axis=0), weights.sum(axis=0), out=arm_means, where=weights.sum(axis=0) > 0)
-    return means, arm_means, float(total.sum() / weights.sum())
+
+def _choose_arms(totals: FloatArray, weights: FloatArray) -> IntArray:
+    """Return the arms with the largest weighted mean along the last axis, among the arms that have rows."""
+    means = np.divide(totals, weights, out=np.full(totals.shape, -np.inf), where=weights > 0)
+    return np.asarray(means.argmax(axis=-1))
 
 
 def _group_visitors(log: Table, name: str) -> Groups | None:
     """Group visitors by a column, or by a part of a time; None if the column gives no groups that can be named."""
     if name not in log.frame.columns:
         part, _, column = name.partition(" of ")
-        return _group_times(part, log.times(column).dt)
+        times = log.times(column)
+        return _add_missing_group(_group_times(part, times.dropna().dt), times.notna().to_numpy())
 
     column = log.frame[name]
     if is_number(column):
         values = log.numbers(name, empty=np.nan)
-        if np.isnan(values).any():
-            return _group_with_missing(values)
-        return _group_numbers(values)
-
-    try:
-        codes, words = column.astype(object).where(column.notna(), "missing").astype(str).factorize(sort=True)
-    except TypeError:  # lists
+        known = ~np.isnan(values)
+        return _add_missing_group(_group_numbers(values[known]), known)
+    if not is_words(column) or is_lists(column):
         return None
-    if not 1 < len(words) <= MAX_WORDS + 1:
+
+    cells = log.as_categories(name)
+    codes, words = cells.astype(object).where(cells.notna(), "missing").astype(str).factorize(sort=True)
+    if not 1 < len(words) <= FEW_CATEGORIES + 1:
         return None
     return Groups(codes, list(words))
 
@@ -172,11 +170,11 @@ def _group_numbers(values: FloatArray) -> Groups:
     return Groups(np.searchsorted(ends, values, side="left"), ends=[f"{end:,.6g}" for end in ends])
 
 
-def _group_with_missing(values: FloatArray) -> Groups:
-    """Group the numbers that are not NaN, and add a group for the missing values."""
-    known = ~np.isnan(values)
-    groups = _group_numbers(values[known])
-    code = np.full(len(values), len(groups))
+def _add_missing_group(groups: Groups, known: BoolArray) -> Groups:
+    """Extend the groups of the ``known`` rows by a group for the other rows, if there are any."""
+    if known.all():
+        return groups
+    code = np.full(len(known), len(groups))
     code[known] = groups.code
     return Groups(code, [*map(groups.describe, np.eye(len(groups), dtype=np.bool_)), "missing"])
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Mapping
 from itertools import count
 from pathlib import Path
@@ -10,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from bandits.io.tables.alignment import align_rows, get_index, is_default_index, is_reordering
+from bandits.io.tables.alignment import align_rows, get_index
 from bandits.io.tables.columns import is_number
 from bandits.io.tables.file_formats.named_features import RowBuilder, name_dict_features
 from bandits.io.tables.frames import convert_to_pandas, is_frame
@@ -46,7 +45,8 @@ def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
     import pandas as pd
 
     features = data[0]
-    labels = np.asarray(_align_labels(features, data[1]))
+    index = get_index(features)
+    labels = np.asarray(data[1] if index is None else align_rows(data[1], index, "y", "X"))
     if (rows := _as_sparse_rows(features, parameters)) is not None:
         _check_labels(labels, len(rows))
         if (missing := np.flatnonzero(pd.isna(labels))).size:
@@ -129,20 +129,3 @@ def _check_labels(labels: Any, n_rows: int) -> None:
         raise ValueError(f"y must hold classes, got {len(np.unique(labels)):,} different numbers: put them into bins")
     if labels.shape not in ((n_rows,), (n_rows, 1)):
         raise ValueError(f"y must have one class for each of the {n_rows:,} rows of X, got shape {labels.shape}")
-
-
-def _align_labels(features: Any, labels: Any) -> Any:
-    """Match ``y`` to the rows of ``X``: by index if both have a non-default index, else by position."""
-    rows = get_index(features)
-    label_index = get_index(labels)
-    if rows is None or label_index is None:
-        return labels
-    if not is_default_index(rows) and not is_default_index(label_index):
-        return align_rows(labels, rows, "y", "X")
-    if is_reordering(label_index, rows):  # X or y was shuffled, or both were and one index was reset
-        warnings.warn(
-            "X and y have the same index in different orders. Rows are matched by position, as in scikit-learn: pass "
-            "y.loc[X.index] to match them by index, or y.to_numpy() to confirm",
-            stacklevel=2,
-        )
-    return labels

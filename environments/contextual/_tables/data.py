@@ -25,7 +25,7 @@ from bandits.text.installing import install_command
 
 from ..linear import compute_max_norm
 from .arrays import convert_arrays
-from .features import NUMBERS, Encoding, add_embedding
+from .features import NUMBERS, Encoding, add_embedding, split_json_features
 from .forms import choose_feature_columns, make_array_features, make_table_features
 from .sparse_data import make_file_features
 
@@ -125,6 +125,7 @@ def load_labelled_data(
     else:
         table = read_sparse_table(data, digest, decimal)
         label = table.label_column(label, "classes")
+        table = split_json_features(table, features, [label], encoding)
         names, left_out = choose_feature_columns(table, [table.find(label)], features, encoding)
         classes, labels = _read_checked_classes(table, label, names)
         notes += [table.note, left_out, _remark_on_several_labels(table.find(label), classes)]

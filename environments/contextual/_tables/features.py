@@ -2,9 +2,10 @@
 
 - Numbers, also within lists, get mean 0 and standard deviation 1. Yes and no count as 1 and 0.
 - A missing number becomes the mean of its column, and gets an indicator.
-- A date is a number. So is an ISO date in a text, unless the column's dates repeat like categories.
+- A date is a number. So is an ISO date in a text, unless the column's dates repeat like categories. In a click
+  log, a time is instead a position in the day, the week and the year.
 - A category is an indicator, 0 or 1. Standardising would turn a rare category into a huge number. More than 1,000
-  categories are hashed into 256 indicators.
+  categories are hashed into 256 indicators. Spellings such as north and NORTH are one category.
 - A multi-label column, such as "comedy|drama", has an indicator for each label (multi-hot).
 - An embedding is centred, and divided by one number so that its mean squared length is 1. This preserves angles, and
   the embedding weighs as much as one column of numbers, whatever its dimension.
@@ -20,39 +21,47 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import numpy as np
 
-from bandits.errors import BadParameter, warn_at_caller
+from bandits.errors import BadParameter
 from bandits.io.tables.cells import is_missing, parse_numbers
-from bandits.io.tables.columns import MOST_CHOICES, is_lists, is_words
+from bandits.io.tables.columns import MOST_CHOICES, choose_spellings, is_lists, is_words
 from bandits.io.tables.encoders import PROBES, load
 from bandits.io.tables.files import add_digest, is_file, read_table
 from bandits.io.tables.frames import compute_digest
 from bandits.io.tables.hashing import BUCKETS, HASHING, hash_texts, hash_to_bucket
-from bandits.io.tables.identifiers import find_numeric_ids, has_rounded_ids
+from bandits.io.tables.identifiers import find_numeric_ids
 from bandits.io.tables.label_sets import find_separator, read_labels, split_cell
-from bandits.io.tables.nested import list_nested_columns
-from bandits.io.tables.table import YES, Table, as_text, standardise_columns
-from bandits.io.tables.times import parse_iso_dates
+from bandits.io.tables.nested import list_nested_columns, split_json_columns
+from bandits.io.tables.table import YES, Table, as_text, is_mostly_words
+from bandits.io.tables.times import make_cyclic_features, parse_iso_dates
+from bandits.numerics.memory import memory
 from bandits.problem import INDICATORS, Preparation, Source
-from bandits.protocol import FloatArray
-from bandits.text.wording import join_first_names
+from bandits.protocol import FloatArray, IntArray
+from bandits.text.wording import file_size, join_first_names
 
 from .embeddings import embed_texts, load_embeddings
-from .rows import compute_exact_moments, impute_mean, record_preparation
+from .rows import impute_mean, record_preparation
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 Standardise = Literal["all", "non_binary", "none"]
 
-_FEW_CATEGORIES = 20  # up to this many distinct words are categories in a table of any length
+FEW_CATEGORIES = 20  # up to this many distinct words are categories in a table of any length
 _MIN_ROWS_PER_CATEGORY = 5  # more distinct words are categories if each has this many rows on average
 _SENTENCE_WORDS = 5  # cells with this many words on average are free text
 
 
+class NoFeatures(BadParameter):
+    """No column of a table varies."""
+
+
 @dataclass(frozen=True)
 class Encoding:
-    """The parameters of `classification` and `scored` that say how columns become features."""
+    """How columns become features. All fields but the last are parameters of `classification` and `scored`."""
 
     categories: tuple[str, ...] = ()
     text: tuple[str, ...] = ()
@@ -60,6 +69,7 @@ class Encoding:
     embedding: str | None = None
     standardise: Standardise = "all"
     shape: tuple[int, ...] = ()
+    cyclic_times: bool = False  # whether a time gives its hour, weekday and month, and not one number
 
 
 NUMBERS = Encoding()  # the default: no declared categories, texts or encoder
@@ -136,13 +146,15 @@ def prepare_contexts(
     raw: list[tuple[Source, FloatArray]] = []
     for name in names:
         if name in separators:
-            raw += _mark_labels(name, read_label_sets(table, name, separators[name]))
+            sets = read_label_sets(table, name, separators[name])
+            rows = np.repeat(np.arange(len(sets)), [*map(len, sets)])
+            raw += _mark_labels(table, name, [label for labels in sets for label in labels], rows)
         elif name in categorical:
             raw += _encode_categories(table, name, name in category_columns or encoding.encoder == HASHING)
         elif name in texts:
             raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
         else:
-            raw += read_numeric_features(table, name)
+            raw += read_numeric_features(table, name, encoding)
 
     contexts, preparation = assemble_contexts(table.name, raw, encoding.standardise, intercept=intercept)
     note = _describe_treatments(names, [source for source, _ in raw], separators)
@@ -162,6 +174,13 @@ def _check_named_columns(table: Table, names: Sequence[str], encoding: Encoding)
         raise BadParameter("text needs an encoder, such as encoder='sentence-transformers/all-MiniLM-L6-v2'")
 
 
+def split_json_features(table: Table, features: Sequence[str], roles: Sequence[str], encoding: Encoding) -> Table:
+    """Split the JSON objects among the ``features``, by default in all columns, unless they have another role."""
+    if encoding.encoder not in (None, HASHING) and not encoding.text:  # a model may be meant to embed the objects
+        return table
+    return split_json_columns(table, features or None, whole=[*roles, *encoding.categories, *encoding.text])
+
+
 def convert_dates(table: Table, names: Sequence[str], encoding: Encoding) -> Table:
     """Return the table with times in place of ISO dates that are neither categories nor texts."""
     if encoding.encoder == HASHING:
@@ -176,7 +195,7 @@ def convert_dates(table: Table, names: Sequence[str], encoding: Encoding) -> Tab
 
 def _holds_distinct_dates(table: Table, name: str) -> bool:
     """Return whether a column has ISO dates as texts, which do not repeat like categories."""
-    return parse_iso_dates(table.column(name)) is not None and not _are_categories(read_words(table, name))
+    return parse_iso_dates(table.column(name)) is not None and not are_categories(read_words(table, name))
 
 
 def find_categorical_columns(
@@ -193,14 +212,12 @@ def find_categorical_columns(
         name
         for name in names
         if name not in texts
-        and (name in category_columns or _holds_words(table, name) or _mixes_numbers_and_words(table, name))
+        and (name in category_columns or holds_words(table, name) or _mixes_numbers_and_words(table, name))
     ]
     if categorical:  # in a table with categories, "t" and "y" may be two categories, and not both "yes"
         categorical = [
             name for name in names if name in categorical or (name not in texts and _merges_words(table, name))
         ]
-    for name in [name for name in categorical if name not in category_columns]:
-        table.warn_of_json(name)
     return categorical
 
 
@@ -215,14 +232,23 @@ def find_separators(table: Table, names: Sequence[str], encoding: Encoding) -> d
 def read_label_sets(table: Table, name: str, separator: str) -> list[list[str]]:
     """Return the different labels in each cell of a multi-label column."""
     if is_lists(table.column(name)):
-        return [sorted({label.strip() for label in labels}) for labels in read_labels(table, name)]
-    return [sorted({*split_cell(cell, separator)}) for cell in read_words(table, name)]
+        rows = [[label.strip() for label in labels] for labels in read_labels(table, name)]
+    else:
+        rows = [split_cell(cell, separator) for cell in read_words(table, name)]
+    usual = choose_spellings(Counter(label for labels in rows for label in labels))
+    return [sorted({usual.get(label, label) for label in labels}) for labels in rows]
 
 
-def read_numeric_features(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
-    """Return the raw features, each (n,), of a column of numbers or of numeric lists."""
-    if is_lists(table.column(name)):
-        return [(Source(name, "list", i), column) for i, column in enumerate(table.vectors(name).T)]
+def read_numeric_features(table: Table, name: str, encoding: Encoding) -> list[tuple[Source, FloatArray]]:
+    """Return the raw features, each (n,), of a column of numbers, times or numeric lists."""
+    column = table.column(name)
+    if is_lists(column):
+        return [(Source(name, "list", i), entries) for i, entries in enumerate(table.vectors(name).T)]
+    if encoding.cyclic_times and column.dtype.kind == "M":
+        parts = make_cyclic_features(column)
+        waves = [(Source(name, part, i), wave) for part in parts for i, wave in enumerate(parts[part])]
+        gaps = [(Source(name, "missing"), column.isna().to_numpy(np.float64))] if waves and column.hasnans else []
+        return waves + gaps
     return list(impute_mean(name, _read_quantities(table, name)).items())
 
 
@@ -252,13 +278,11 @@ def assemble_contexts(
     name: str, raw: Sequence[tuple[Source, FloatArray]], standardise: Standardise, *, intercept: bool
 ) -> tuple[FloatArray, Preparation]:
     """Scale raw features, each (n,), and stack them as contexts. ``name`` names the table in errors."""
-    varying = {
-        source: column for source, column in raw if column.min() < column.max() and compute_exact_moments(column)[1] > 0
-    }
-    if not varying:
-        raise BadParameter(f"{name} has no feature that varies: an agent could learn nothing from it")
-
     preparation = record_preparation(raw, intercept=intercept)
+    if not preparation.sources:
+        raise NoFeatures(f"{name} has no feature that varies: an agent could learn nothing from it")
+
+    columns = dict(raw)
     variances = {
         column: math.fsum(
             sd * sd for source, sd in zip(preparation.sources, preparation.sd, strict=True) if source.column == column
@@ -269,17 +293,14 @@ def assemble_contexts(
     mean, sd = preparation.mean.copy(), preparation.sd.copy()
     contexts = np.ones((len(raw[0][1]), len(preparation.sources) + intercept))
     for i, source in enumerate(preparation.sources):
-        column = varying[source]
+        column = columns[source]
         binary = standardise == "non_binary" and ((column == 0) | (column == 1)).all()
         if source.kind in INDICATORS or standardise == "none" or binary:
             mean[i] = 0.0
             sd[i] = 1.0
-            contexts[:, i] = column
         elif source.kind == "text":
             sd[i] = math.sqrt(variances[source.column])
-            contexts[:, i] = (column - mean[i]) / sd[i]
-        else:
-            contexts[:, i] = standardise_columns(column[:, None], name)[:, 0]
+        contexts[:, i] = (column - mean[i]) / sd[i]
     return contexts, replace(preparation, mean=mean, sd=sd)
 
 
@@ -291,16 +312,24 @@ def _read_quantities(table: Table, name: str) -> FloatArray:
     try:
         return table.numbers(name, empty=np.nan)
     except BadParameter as error:
-        if is_words(column) and column.nunique() <= _FEW_CATEGORIES:
+        if is_words(column) and column.nunique() <= FEW_CATEGORIES:
             raise BadParameter(f"{error}. If it holds categories, name it in categories") from error
         raise
 
 
 def read_words(table: Table, name: str) -> list[str]:
     """Return the cells of a column as they were written, such as 007, with "" for an empty cell."""
-    column = table.as_written(name)
-    if has_rounded_ids(column) and column.hasnans:
-        warn_at_caller(f"column '{name}' has gaps, so whole numbers above 2**53 may merge: store them as texts")
+    return _list_texts(table.as_written(name))
+
+
+def read_categories(table: Table, name: str) -> list[str]:
+    """Return the cells like `read_words`, with one spelling for each category."""
+    return _list_texts(table.as_categories(name))
+
+
+def _list_texts(column: pd.Series) -> list[str]:
+    if column.dtype == "str":
+        return list(column.to_numpy(dtype=object, na_value=""))
     return ["" if empty else as_text(cell) for cell, empty in zip(column.tolist(), column.isna(), strict=True)]
 
 
@@ -309,21 +338,15 @@ def _list_distinct_texts(table: Table, names: Sequence[str]) -> list[str]:
     return sorted({text for name in names for text in read_words(table, name)})
 
 
-def _holds_words(table: Table, name: str) -> bool:
+def holds_words(table: Table, name: str) -> bool:
     """Return whether a column holds mostly words, other than yes and no. A few words among numbers count as typos."""
     column = table.column(name)
-    if is_lists(column) or not is_words(column):
-        return False
-    if list_nested_columns(column.to_frame()):
+    if not is_lists(column) and list_nested_columns(column.to_frame()):
         raise BadParameter(
             f"{table.name}: column '{name}' is nested, expected numbers or words: leave the column out of features, or "
             "flatten the table with pandas.json_normalize"
         )
-    cells = [str(cell) for cell in column.dropna().unique()]
-    if all(cell.lower() in YES for cell in cells):
-        return False
-    filled = [cell for cell in cells if not is_missing(cell)]
-    return 2 * sum(parse_numbers([cell]) is None for cell in filled) > len(filled)
+    return is_mostly_words(column)
 
 
 def _mixes_numbers_and_words(table: Table, name: str) -> bool:
@@ -332,7 +355,7 @@ def _mixes_numbers_and_words(table: Table, name: str) -> bool:
     if is_lists(column) or not is_words(column):
         return False
     row_counts = Counter(word for word in read_words(table, name) if not is_missing(word))
-    if len(row_counts) > _FEW_CATEGORIES:
+    if len(row_counts) > FEW_CATEGORIES:
         return False
     words = [word for word in row_counts if parse_numbers([word]) is None]
     return 0 < len(words) < len(row_counts) and all(row_counts[word] > 1 for word in words)
@@ -347,10 +370,10 @@ def _merges_words(table: Table, name: str) -> bool:
     return words <= YES.keys() and len({word[0] for word in words}) > len({YES[word] for word in words})
 
 
-def _are_categories(words: Sequence[str], max_categories: float = math.inf) -> bool:
+def are_categories(words: Sequence[str], max_categories: float = math.inf) -> bool:
     """Return whether words repeat like categories, unlike ids and free text, with at most ``max_categories``."""
     distinct = set(words)
-    if len(distinct) <= _FEW_CATEGORIES:
+    if len(distinct) <= FEW_CATEGORIES:
         return len(distinct) < len(words)
     are_sentences = sum(len(word.split()) for word in distinct) >= _SENTENCE_WORDS * len(distinct)
     return not are_sentences and len(distinct) <= min(max_categories, len(words) / _MIN_ROWS_PER_CATEGORY)
@@ -360,25 +383,25 @@ def _are_phrases(cells: Sequence[str]) -> bool:
     """Return whether most different cells have several words, and do not repeat as categories do."""
     distinct = set(cells)
     n_phrases = sum(" " in cell or not cell.isascii() for cell in distinct)  # some scripts have no spaces
-    return 2 * n_phrases > len(distinct) and not _are_categories(cells)
+    return 2 * n_phrases > len(distinct) and not are_categories(cells)
 
 
 def _encode_categories(table: Table, name: str, is_declared: bool) -> Iterator[tuple[Source, FloatArray]]:
     """Encode a column one-hot or hashed. A column that is not declared as categorical must look categorical."""
-    words = read_words(table, name)
+    words = read_categories(table, name)
     location = f"{table.name}: column '{name}'"
-    if not is_declared and not _are_categories(words):
+    if not is_declared and not are_categories(words):
         raise BadParameter(
             f"{location} is not made of numbers, and has {len({*words}):,} different values in {len(words):,} rows, "
             f"such as {words[0][:40]!r}. If they are identifiers, leave it out of features; if text, give an encoder "
             "and name it in text (encoder='hashing' needs no model); if categories, name it in categories"
         )
-    return _mark_labels(name, [(word,) for word in words])
+    return _mark_labels(table, name, words, np.arange(len(words)))
 
 
-def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Source, FloatArray]]:
-    """Yield an indicator (n,) for each label that the rows of a column have, or for each bucket if there are many."""
-    labels = sorted({label for row in rows for label in row})
+def _mark_labels(table: Table, name: str, words: Sequence[str], rows: IntArray) -> Iterator[tuple[Source, Any]]:
+    """Yield an indicator (n,) for each label, or for each bucket if there are many. ``rows`` has each word's row."""
+    labels = sorted(set(words))
     if len(labels) > MOST_CHOICES:
         sources = [Source(name, "bucket", i) for i in range(BUCKETS)]
         position = {label: hash_to_bucket(label, BUCKETS) for label in labels}
@@ -386,9 +409,13 @@ def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Sou
         sources = [Source(name, "word", label) for label in labels]
         position = {label: i for i, label in enumerate(labels)}
 
-    indicators = np.zeros((len(sources), len(rows)))
-    row_of_label = np.repeat(np.arange(len(rows)), [*map(len, rows)])
-    indicators[[position[label] for row in rows for label in row], row_of_label] = 1.0
+    if (n_bytes := 8 * len(sources) * len(table)) > memory():
+        raise BadParameter(
+            f"{table.name}: the {len(sources):,} indicators of column '{name}' need {file_size(n_bytes)}, but "
+            f"{file_size(memory())} are available: leave the column out of features, or pass encoder='hashing'"
+        )
+    indicators = np.zeros((len(sources), len(table)), dtype=np.bool_)
+    indicators[[position[word] for word in words], rows] = True
     return zip(sources, indicators, strict=True)
 
 
@@ -402,14 +429,14 @@ def find_text_columns(table: Table, names: Sequence[str], encoding: Encoding) ->
         return columns
 
     category_columns.update(table.schema.categories)
-    words = [name for name in names if name not in category_columns and _holds_words(table, name)]
+    words = [name for name in names if name not in category_columns and holds_words(table, name)]
     if encoding.encoder == HASHING:  # hashing takes any number of text columns, and treats identifiers as categories
         multi_label = find_separators(table, words, encoding)
         return [name for name in words if name not in multi_label and _are_phrases(read_words(table, name))]
 
     if len(words) == 1:
         return words
-    free_text = [name for name in words if not _are_categories(read_words(table, name), MOST_CHOICES)]
+    free_text = [name for name in words if not are_categories(read_words(table, name), MOST_CHOICES)]
     free_text = [name for name in free_text if not _holds_distinct_dates(table, name)] or free_text
     if len(free_text) == 1:
         return free_text

@@ -21,7 +21,7 @@ from bandits.errors import BadParameter
 from bandits.io.tables.hashing import HASHING, Cell, hash_table_rows
 from bandits.io.tables.identifiers import drop_identifiers, find_numeric_ids, find_possible_codes
 from bandits.io.tables.sparse_columns import SparseColumn
-from bandits.io.tables.table import Table
+from bandits.io.tables.table import Table, compute_exact_moments
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.problem import Preparation, Source
 from bandits.protocol import Context, FloatArray
@@ -36,11 +36,12 @@ from .features import (
     find_separators,
     find_text_columns,
     prepare_contexts,
+    read_categories,
     read_label_sets,
     read_numeric_features,
     read_words,
 )
-from .rows import compute_exact_moments, describe_features, record_preparation
+from .rows import describe_features, record_preparation
 from .tokens import replace_with_tokens
 
 Raw = Sequence[tuple[Source, FloatArray | SparseColumn]]  # unscaled feature columns, each with its origin
@@ -110,9 +111,12 @@ def make_table_features(
         return _make_tensor_features(table.name, np.hstack([table.vectors(name) for name in names]), encoding.shape)
     if _is_sparse(encoding, form):
         kinds = choose_hashed_columns(table, [name for name in names if name not in table.sparse], encoding)
-        raw = [part for name in names if name not in kinds for part in _read_raw_features(table, name)]
+        raw = [part for name in names if name not in kinds for part in _read_raw_features(table, name, encoding)]
         separators = find_separators(table, [name for name in kinds if kinds[name] == "category"], encoding)
-        cells: dict[str, Sequence[Cell]] = {name: read_words(table, name) for name in kinds if name not in separators}
+        read = {"category": read_categories, "text": read_words}
+        cells: dict[str, Sequence[Cell]] = {
+            name: read[kinds[name]](table, name) for name in kinds if name not in separators
+        }
         cells |= {name: read_label_sets(table, name, separator) for name, separator in separators.items()}
         features = make_hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise, separators)
     else:
@@ -127,10 +131,10 @@ def make_table_features(
     return features._replace(preparation=replace(features.preparation, time_units=units))
 
 
-def _read_raw_features(table: Table, name: str) -> Raw:
+def _read_raw_features(table: Table, name: str, encoding: Encoding) -> Raw:
     if name in table.sparse:
         return [(Source(name), table.sparse[name])]
-    return read_numeric_features(table, name)
+    return read_numeric_features(table, name, encoding)
 
 
 def make_array_features(
@@ -218,7 +222,7 @@ def _scale_columns(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[Spa
     """Scale raw numeric columns. A sparse column takes time proportional to its non-zeros."""
     dense = [(source, column) for source, column in raw if isinstance(column, np.ndarray)]
     # supplies the lengths of lists and the imputed values
-    preparation = record_preparation(dense, intercept=False, keeps=None)
+    preparation = record_preparation(dense, intercept=False, keeps_constants=True)
     statistics = np.empty((4, len(raw)))
     rows = [np.empty(0, dtype=np.int64)]
     values = [np.empty(0)]

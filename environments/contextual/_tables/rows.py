@@ -11,11 +11,12 @@ import numpy as np
 
 from bandits.errors import BadParameter
 from bandits.io.tables.hashing import BUCKETS
+from bandits.io.tables.table import compute_exact_moments
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel
 from bandits.numerics.sparse_rows import ENTRY, SparseRows, show_sparse_rows
 from bandits.numerics.streams import Streams
-from bandits.problem import Preparation, Source
+from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import Context, FloatArray, IntArray, Problem
 
 from ..._base import FromTable
@@ -74,7 +75,8 @@ def show_rows(features: FloatArray, row: IntArray, context: FloatArray) -> None:
 
 def describe_features(features: FloatArray) -> Context:
     """Build the `Context` that describes a table of features (n, d)."""
-    max_norm = float(np.sqrt((features**2).sum(axis=1).max()))
+    blocks = np.array_split(features, features.size // 2**16 + 1)  # the squares of all rows would double the memory
+    max_norm = math.sqrt(max((block**2).sum(axis=1).max(initial=0) for block in blocks))
     return Context(
         n_features=features.shape[1],
         per_arm=False,
@@ -83,23 +85,10 @@ def describe_features(features: FloatArray) -> Context:
     )
 
 
-def compute_exact_moments(column: FloatArray) -> tuple[float, float]:
-    """Compute the mean and the standard deviation by exact sums, as the standardisation of a table does."""
-    mean = math.fsum(column.tolist()) / len(column)
-    return mean, math.sqrt(math.fsum(((column - mean) ** 2).tolist()) / len(column))
-
-
 def record_preparation(
-    columns: Iterable[tuple[Source, FloatArray]],
-    moments: Callable[[FloatArray], tuple[float, float]] = compute_exact_moments,
-    *,
-    intercept: bool = True,
-    keeps: Callable[[FloatArray], bool] | None = lambda column: column.min() < column.max(),
+    columns: Iterable[tuple[Source, FloatArray]], *, intercept: bool = True, keeps_constants: bool = False
 ) -> Preparation:
-    """Record how raw columns (n,) are standardised.
-
-    A column becomes a feature if it varies and passes ``keeps``. If ``keeps`` is None, all columns become features.
-    """
+    """Record how raw columns (n,) are standardised. A constant column is no feature, unless ``keeps_constants``."""
     sources = []
     constant_indicators = []
     statistics = []
@@ -110,24 +99,25 @@ def record_preparation(
     for source, column in columns:
         if source.kind in ("list", "text"):
             lengths[source.column] = max(lengths[source.column], int(source.key) + 1)
-        mean, sd = moments(column)
+        low, high = float(column.min()), float(column.max())
+        mean, sd = (0.0, 1.0) if source.kind in INDICATORS else compute_exact_moments(column)
         if source.kind == "bucket":
             lengths[source.column] = BUCKETS
         elif source.kind == "number":
             numbers[source.column] = column
             fills[source.column] = mean
-        elif source.kind == "missing":  # take the exact imputed value, from which the mean may differ by rounding
+        elif source.kind == "missing" and source.column in numbers:  # the mean may differ from this value by rounding
             fills[source.column] = float(numbers[source.column][column.argmax()])
 
-        if keeps is None or (sd > 0 and keeps(column)):
+        if keeps_constants or (sd > 0 and low < high):
             sources.append(source)
-            statistics.append((mean, sd, column.min(), column.max()))
-        elif source.kind in ("word", "bucket") and mean == 1:
+            statistics.append((mean, sd, low, high))
+        elif source.kind in ("word", "bucket") and low == 1:
             constant_indicators.append(source)
 
-    means, sds, low, high = np.array(statistics).reshape(-1, 4).T
+    means, sds, lows, highs = np.array(statistics).reshape(-1, 4).T
     return Preparation(
-        tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills, ones=tuple(constant_indicators)
+        tuple(sources), means, sds, lows, highs, intercept, dict(lengths), fills=fills, ones=tuple(constant_indicators)
     )
 
 
@@ -139,7 +129,7 @@ def impute_mean(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
     if missing.all():
         return {}
     known = numbers[~missing]
-    mean = np.clip(math.fsum(known.tolist()) / len(known), known.min(), known.max())  # equal numbers stay equal
+    mean = np.clip(math.fsum(known.data) / len(known), known.min(), known.max())  # equal numbers stay equal
     return {Source(name): np.where(missing, mean, numbers), Source(name, "missing"): missing.astype(np.float64)}
 
 

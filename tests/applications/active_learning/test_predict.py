@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -104,13 +106,58 @@ def test_command_writes_the_table_with_predictions(alloys, bandits, tmp_path):
     np.testing.assert_allclose(written.predicted, strength, atol=3)
 
 
-def test_written_csv_escapes_spreadsheet_formulas(alloys, bandits, tmp_path):
-    table, strength = alloys
-    table.assign(strength=pd.Series(strength)[::2], note="=1+1").to_csv(tmp_path / "alloys.csv", index=False)
+CELLS = {
+    "sample": ["0007", "0008", "0009", "0010", "0011", "0012"],
+    "version": ["1.10", "1.1", "2", "2.0", "3", "4"],
+    "long": ["1600000000000000001", "", "1600000000000000002", "3", "4", "5"],
+    "note": ["two\nlines", " padded", "=1+1", "-", "", "Köln"],
+    "unused": [""] * 6,
+    "predicted": ["mine"] * 6,
+    "x": ["0", "1", "2", "3", "4", "5"],
+    "y": ["0", "2", "", "6", "8", "10"],
+}
+OPTIONS = ("--label", "y", "--features", "x", "--count", 5, "--degree", 1)
 
-    bandits("predict", "alloys.csv", "--count", 12, "--label", "strength", "--out", "all.csv")
 
-    assert set(pd.read_csv(tmp_path / "all.csv").note) == {"'=1+1"}
+@pytest.mark.parametrize("ending", ["csv", "tsv", "parquet", "json", "jsonl", "csv.gz"])
+def test_written_table_has_the_named_format_and_the_cells_as_typed(bandits, tmp_path, ending):
+    pd.DataFrame(CELLS).to_csv(tmp_path / "in.csv", index=False)
+    out = tmp_path / f"out.{ending}"
+
+    assert bandits("predict", "in.csv", *OPTIONS, "--out", out).code == 0
+
+    if ending == "parquet":
+        written = pd.read_parquet(out, dtype_backend="pyarrow")
+    elif "json" in ending:
+        values = [*map(json.loads, out.read_text(encoding="utf-8").splitlines())]
+        written = pd.DataFrame(values[0] if ending == "json" else values, dtype=object)
+    else:
+        written = pd.read_csv(out, sep="\t" if ending == "tsv" else ",", dtype=str, keep_default_na=False)
+    texts = {name: ["" if pd.isna(cell) else str(cell) for cell in column] for name, column in written.items()}
+    assert [*map(float, texts.popitem()[1])] == pytest.approx([0, 2, 4, 6, 8, 10])
+    assert texts == CELLS
+
+
+def test_semicolons_and_decimal_commas_stay(bandits, tmp_path):
+    (tmp_path / "in.csv").write_text("x;y\n0,5;1\n1,5;3\n2,5;\n3,5;7\n4,5;9\n")
+
+    bandits("predict", "in.csv", *OPTIONS, "--out", "out.csv")
+
+    assert pd.read_csv(tmp_path / "out.csv", sep=";", decimal=",")["predicted"].tolist() == pytest.approx(
+        [1, 3, 5, 7, 9]
+    )
+
+
+def test_workbook_is_not_overwritten_and_its_texts_become_no_formulas(bandits, tmp_path):
+    table = pd.DataFrame({"x": range(6), "y": [0, 2, None, 6, 8, 10], "note": "@SUM(A1)", "phone": "+49 30 1"})
+    table.to_excel(tmp_path / "in.xlsx", index=False)
+    content = (tmp_path / "in.xlsx").read_bytes()
+
+    assert "let --out end in .csv" in bandits("predict", "in.xlsx", *OPTIONS, "--out", "in.xlsx").err
+    bandits("predict", "in.xlsx", *OPTIONS, "--out", "all.csv")
+
+    assert (tmp_path / "in.xlsx").read_bytes() == content
+    assert (tmp_path / "all.csv").read_text().splitlines()[2].startswith("1,2,'@SUM(A1),+49 30 1,")
 
 
 @pytest.fixture

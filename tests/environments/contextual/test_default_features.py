@@ -1,4 +1,4 @@
-"""The limit on the default features of a click log."""
+"""The default features of a click log."""
 
 import numpy as np
 import pandas as pd
@@ -22,19 +22,39 @@ def visits():
 def test_run_names_the_columns_that_it_leaves_out(visits, name):
     spec = environment(name, data=visits, propensity="equal")
 
-    with pytest.warns(UserWarning, match="leaves out region and x10. Pass features='all'"):
-        log = simulate(spec, "uniform", horizon=5, replications=2)
+    log = simulate(spec, "uniform", horizon=5, replications=2)
 
-    assert all(words in " ".join(str(log).split()) for words in ("region and x10", "age (empty", "basket (known"))
-    assert spec.build(Streams(0, 2)).problem.context.n_features == 10 + 1
+    assert "Left out: basket (known only afterwards" in " ".join(str(log).split())
 
 
+@pytest.mark.parametrize("features", [None, "all"])
 @pytest.mark.parametrize("name", ["logged", "click_model"])
-def test_all_takes_every_column_that_is_known_before_the_choice(visits, name):
-    played = environment(name, data=visits, propensity="equal", features="all").build(Streams(0, 2))
+def test_log_has_the_features_of_classification(visits, name, features):
+    played = environment(name, data=visits, propensity="equal", features=features).build(Streams(0, 2))
+    table = visits.drop(columns=["action", "reward", "basket"]).assign(kind=["p", "q"] * 200)
+
+    ours = played.problem.preparation()
+    theirs = environment("classification", data=table, label="kind").build(Streams(0, 2)).problem.preparation()
 
     assert played.problem.context.n_features == 12 + 11 + 2 + 1
-    assert not played.remarks(None)
+    assert (ours.sources, *ours.mean, *ours.sd) == (theirs.sources, *theirs.mean, *theirs.sd)
+
+
+def test_ids_free_text_and_lists_of_purchases_are_left_out(visits):
+    others = {
+        "visit": [None, *range(1, 400)],
+        "user_id": np.arange(400) * 3 // 4,
+        "comment": [f"remark {k}" for k in range(400)],
+        "bought_items": [["hat"] * reward for reward in visits.reward],
+    }
+    spec = environment("logged", data=visits.drop(columns="basket").assign(**others), propensity="equal")
+
+    assert [reason.split()[0] for reason in spec.build(Streams(0, 2)).about()["left_out"]] == [*others]
+
+
+def test_arrays_are_refused_with_a_remedy():
+    with pytest.raises(ValueError, match="data must be a file or a data frame, got tuple"):
+        environment("logged", data=(np.ones((4, 2)), np.arange(4))).build(Streams(0, 2))
 
 
 def test_column_may_be_called_all(visits):

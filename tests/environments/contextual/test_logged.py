@@ -164,17 +164,17 @@ def test_bandit_feedback_has_the_format_of_obp(log):
     assert (feedback["context"].shape, feedback["action_context"].shape) == ((400, 2), (2, 2))
 
 
-def test_post_click_and_incomplete_columns_are_left_out(log):
-    """The revenue is known only after the click; a column with a gap must not end the study of all others."""
+def test_post_click_columns_are_left_out(log):
+    """The revenue is known only after the click; a column with gaps is a feature."""
     head, *rows = CLICKS.splitlines()
     ends = [("9.5,A7" if row.endswith(",1") else "0,") + (",3" if i % 9 else ",") for i, row in enumerate(rows)]
     text = "\n".join([f"{head},revenue,order,visits", *map(",".join, zip(rows, ends, strict=True))])
     about = log(text).build(Streams(1, 2)).about()
     plain = log().build(Streams(1, 2)).about()
 
-    assert about["features"] == plain["features"]
+    assert about["features"] == [*plain["features"], "visits"]
     more = "\n".join(one for one in about["left_out"] if one not in plain["left_out"])
-    assert re.fullmatch(r"revenue .*with a click.*\norder .*with a click.*\nvisits .*empty in 45 .*", more)
+    assert re.fullmatch(r"revenue .*with a click.*\norder .*with a click.*", more)
 
 
 def test_spreadsheet_dialects_give_the_same_log(log):
@@ -194,7 +194,7 @@ def test_spreadsheet_dialects_give_the_same_log(log):
 
 
 def test_columns_of_every_type_describe_visitors(log, tmp_path):
-    """Missing words are a word, times become positions on round dials, and lists are taken only if they are named."""
+    """Missing words are a word, times become positions on round dials, and lists give their numbers."""
     when = pd.Timestamp("2026-03-01", tz="Europe/Paris") + pd.to_timedelta(np.arange(400) * 61, "min")
     device = np.array(["phone", None, "laptop", "phone"], dtype=object)[np.arange(400) % 4]
     rng = np.random.default_rng(0)
@@ -206,11 +206,10 @@ def test_columns_of_every_type_describe_visitors(log, tmp_path):
     parameters = {"data": str(tmp_path / "log.parquet"), "propensity": "equal"}
     built = environment("logged", **parameters).build(Streams(1, 2))
 
-    assert built.about()["features"] == ["hour of when", "weekday of when", "words", "category"]
-    assert re.fullmatch(r"vector \(.*name it in features.*\)", *built.about()["left_out"])
+    assert built.about()["features"] == ["hour of when", "weekday of when", "words", "category", "vector"]
 
     features = built.bandit_feedback()["context"]
-    assert features.shape == (400, 2 + 2 + 3 + 3 + 1)
+    assert features.shape == (400, 2 + 2 + 3 + 3 + 3 + 1)
     assert (features[:, 4:7] == features[:, 7:10]).all()
 
     night = np.isin(when.hour, (23, 0))  # which are near to each other
@@ -308,12 +307,9 @@ def make_untidy_clicks():
     return "\n".join([f"{header},page,time", *rows])
 
 
-@pytest.mark.parametrize(
-    ("feature", "message"), [("page", "holds 200 different words"), ("time", "is empty in 1 row, expected a time")]
-)
-def test_unusable_named_feature_is_rejected(log, feature, message):
-    with pytest.raises(BadParameter, match=message):
-        log(make_untidy_clicks(), features=[feature]).build(Streams(0, 2))
+def test_unusable_named_feature_is_rejected(log):
+    with pytest.raises(BadParameter, match="holds 200 different words"):
+        log(make_untidy_clicks(), features=["page"]).build(Streams(0, 2))
 
 
 def test_hashing_takes_named_features_with_many_words(log):
@@ -325,6 +321,6 @@ def test_hashing_takes_named_features_with_many_words(log):
 
 
 def test_hashing_names_the_columns_that_are_left_out(log):
-    world = log(make_untidy_clicks(), encoder="hashing").build(Streams(0, 2))
+    world = log(CLICKS.replace("age,", "clicked,"), reward="click", encoder="hashing").build(Streams(0, 2))
 
-    assert "Left out: time (empty in 1 row)" in world.note
+    assert "Left out: clicked (known only afterwards, by its name)" in world.note

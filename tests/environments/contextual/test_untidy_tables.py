@@ -124,7 +124,7 @@ def test_log_imputes_a_named_feature_and_finds_a_rule_on_missingness():
     log["reward"] = 1 * (log["age"].isna() == (log["action"] == "A"))
     world = environment("logged", data=log, propensity="equal", features=["age"]).build(Streams(0, 2))
 
-    assert "Missing numbers are replaced by the mean, with an indicator: age." in world.note
+    assert "missing numbers replaced by the mean, with an indicator: age." in world.note
     assert ["A", "missing"] in world.about()["rule"]["show"]
     assert Rows(world.problem).contexts(log) == pytest.approx(world.bandit_feedback()["context"])
 

@@ -41,7 +41,7 @@ def read_json_table(content: bytes, *, verbatim: bool = False, whole: bool = Fal
         data = _parse_json(content, 1, options)
     except _SeveralValues:
         if whole:
-            return pd.DataFrame(_parse_json_records(content.decode(errors="replace"))), []
+            return pd.DataFrame(_parse_json_records(content.decode(errors="replace")), dtype=object), []
         if not verbatim:
             with suppress(ArrowInvalid):  # a column mixes words and numbers
                 return _read_json_lines(content), []
@@ -64,7 +64,7 @@ def read_json_table(content: bytes, *, verbatim: bool = False, whole: bool = Fal
             raise ValueError("it holds no list of records, and no columns of one length: write one of these") from None
     if not all(isinstance(record, dict) for record in data):
         raise ValueError('its list holds other things than records: write each row as {"name": value, ...}')
-    return pd.DataFrame(data) if whole else pd.json_normalize(data), remarks
+    return pd.DataFrame(data, dtype=object) if whole else pd.json_normalize(data), remarks
 
 
 def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
