@@ -61,7 +61,7 @@ def _list_own_names(folder: Path) -> list[str]:
     if sum((folder / name).is_file() for name in markers) < 2:
         return []
 
-    names = [*markers, "log", "tensors", "derived", "sources", "report.html"]
+    names = [*markers, "log", "tensors", "derived", "sources", "values", "report.html"]
     with suppress(RunFolderError):
         record = RunFolder(folder).read_record()
         if record.is_search:
