@@ -9,6 +9,7 @@ import numpy as np
 
 from ...errors import warn_at_caller
 from ...io.tables.identifiers import describe_merged_ids
+from ...io.tables.nested import split_json_columns
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray
 from ...text.wording import join_names
@@ -194,6 +195,7 @@ def _prepare_rows(table: Table, reading: Reading) -> Rows:
 
 def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading) -> Rows:
     """Build `Rows` whose variants and ids keep their original spelling, so that 2.1 and 2.10 stay distinct."""
+    table = split_json_columns(table, None, whole=columns.values())  # a context as one text would look like an id
     labels = [columns[role] for role in ("variant", "user", "unit") if role in columns]
     unused = list_unused_columns(table, columns)
     labels += [name for name in unused if names.IDENTIFIER.search(names.normalise_heading(name))]
@@ -205,7 +207,7 @@ def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading)
 
     ids = [name for name in labels if name != columns.get("variant")]
     units = {columns[role] for role in ("user", "unit") if role in columns} or ids
-    warnings = list(filter(None, (describe_merged_ids(table, name, needs_proof=name not in units) for name in ids)))
+    warnings = list(filter(None, (describe_merged_ids(table, name) for name in ids if name in units)))
     for warning in warnings:
         warn_at_caller(warning)
     return Rows(table, columns, reading=reading, warnings=warnings)

@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import BadParameter
+from ...io.tables.columns import has_rounded_ids
 from ...io.tables.files import content_of, read_table
 from ...io.tables.first_line import find_doubtful_names, looks_like_prices
 from ...io.tables.frames import is_frame
-from ...io.tables.identifiers import has_rounded_ids
 from ...io.tables.sheets import read_sheets
 from ...io.tables.table import Table, as_text
 from ...text.wording import join_first_names
@@ -109,8 +109,4 @@ def _stack_tables(tables: Mapping[str, Table], source: str, name: str) -> Table:
         if not any(map(has_rounded_ids, parts)):  # the tables still have all digits
             labels[column] = pd.Series([as_text(x) if pd.notna(x) else None for part in parts for x in part]).copy
 
-    def read_exact() -> pd.DataFrame:
-        parts = (table.read_exact() if table.read_exact else table.frame for table in tables.values())
-        return pd.concat([part.astype(object) for part in parts], ignore_index=True)
-
-    return Table(name, frame, tuple(remarks), written, labels=labels, read_exact=read_exact)
+    return Table(name, frame, tuple(remarks), written, labels=labels)

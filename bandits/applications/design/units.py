@@ -148,12 +148,10 @@ def find_unit(rows: Rows, sample: Sample, period: str | None) -> Unit | None:
             if not names.ROW_NUMBER.fullmatch(normalise_heading(name)) and (name != period or counts.max() == 1):
                 pairing.append(Unit(name, number, is_nested=False, is_stratum=not cells.all()))
         elif _is_id(rows, name, counts) and _test_overdispersion(sample, number) < SIGNIFICANCE:
-            rows.table.warn_of_json(name)  # contexts also differ in their effects
             pairing.append(Unit(name, number, is_nested=False))
 
     for n_units, unit in sorted(nested, key=lambda candidate: candidate[0]):
         if _was_randomised(rows, sample, unit, n_units):
-            rows.table.warn_of_json(str(unit.column))  # a logging policy also gives one context one variant
             return unit
     return max(pairing, key=lambda unit: unit.number.max(), default=None)
 

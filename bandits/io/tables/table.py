@@ -73,10 +73,6 @@ class Table:
     labels: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
     schema: Schema = field(default_factory=Schema)
     sparse: Mapping[str, SparseColumn] = field(default_factory=dict)
-    read_exact: Callable[[], Any] | None = None
-
-    def warn_of_json(self, name: str) -> None:
-        """Do nothing."""
 
     def __len__(self) -> int:
         return len(self.frame)
