@@ -103,7 +103,7 @@ def predict(
         data: A file or a data frame, with a row for each candidate point.
         label: Column with the measured values; empty in other rows. None: nothing is measured yet.
         count: Labelling budget: how many rows you can measure in all.
-        degree: Total degree of the polynomial. Default: as high as ``count`` allows.
+        degree: Total degree of the polynomial. Default: as high as ``count`` and the number of rows allow.
         features: Columns with the coordinates of a point: numbers or categories. Default: all other columns of numbers.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
 
@@ -132,8 +132,9 @@ def predict(
     measured = ~np.isnan(labels)
     points, note = extract_features(table, table.others(label), features, categories=True)
 
+    n_labels = min(count, len(points))
     if degree is None:
-        degree = _choose_degree(points.shape[1], count)
+        degree = _choose_degree(points.shape[1], n_labels) or min(_choose_degree(points.shape[1], count), 1)
     if degree < 1 or comb(points.shape[1] + degree, degree) > count:
         count_needed = int(np.ceil(LABELS_PER_TERM * comb(points.shape[1] + max(degree, 1), max(degree, 1))))
         raise BadParameter(
@@ -142,7 +143,7 @@ def predict(
         )
 
     terms = polynomials(points, degree)
-    inclusion = chances(leverages(terms), min(count, len(points)))
+    inclusion = chances(leverages(terms), n_labels)
     uniforms = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
     chosen = pivotal(inclusion, tree_order(points), uniforms)
 

@@ -194,3 +194,10 @@ def test_labels_of_unproposed_rows_count_towards_the_budget(metals, count, n_pro
     rows = [row - 1 for row in predict(table, label="strength", count=count).next]
 
     assert table.strength[rows].isna().sum() == len(rows) == n_proposed
+
+
+def test_degree_follows_the_rows_if_the_count_exceeds_them():
+    result = predict(pd.DataFrame({"x": range(9), "y": np.arange(9.0) ** 2}), label="y", count=10**9)
+
+    assert result.degree == 5
+    np.testing.assert_allclose(result.predicted, np.arange(9) ** 2, atol=1e-9)

@@ -166,7 +166,7 @@ def test_missing_column_fails_new_category_warns_and_time_formats_agree(tmp_path
     with pytest.raises(BadParameter, match="no column 'device'"):
         policy.act({"age": 20})
     with pytest.warns(UserWarning, match="'tablet', and counts as none of"):
-        assert (read_prepared_context(policy, row | {"device": "tablet"}, tmp_path)[:3] < 0).all()
+        assert (read_prepared_context(policy, row | {"device": "tablet"}, tmp_path)[:3] == 0).all()
 
     times = datetime(2026, 3, 31, 14, 30), "2026-03-31T14:30+02:00", np.datetime64("2026-03-31T14:30")
     assert len({read_prepared_context(policy, row | {"when": time}, tmp_path).tobytes() for time in times}) == 1

@@ -13,8 +13,6 @@ from bandits import Context, Policy, Problem, Streams, agent, environment, evalu
 from bandits.applications.serving.scales import make_rescaler
 from bandits.errors import BadParameter
 from bandits.io.tables.files import read_log_table, read_sparse_table, read_table
-from bandits.io.tables.frames import compute_digest
-from bandits.runs.declarations import _list_candidate_versions
 
 NUMBERS = tuple(str(k) for k in range(1, 13))
 NUMBERED = {
@@ -72,45 +70,6 @@ def test_probability_columns_match_digit_actions_in_a_data_frame():
     log = pd.DataFrame({"action": NUMBERS * 20, "propensity": 1 / 12}).assign(reward=lambda log: log["action"] == "3")
 
     assert evaluate_policy(np.eye(12)[[2] * len(log)], log).values["ips"].value == pytest.approx(1)
-
-
-@pytest.mark.parametrize(
-    ("text", "label", "former_arms"),
-    [
-        (NUMBERED["multiclass"], "label", tuple(sorted(NUMBERS))),
-        (NUMBERED["arff"], "label", tuple(sorted(NUMBERS))),
-        ("3,17,1\n4,20,0\n2,30,1\n", "3", ("2", "4")),
-    ],
-)
-def test_stored_digest_keeps_the_former_arms_and_key(text, label, former_arms):
-    new = environment("classification", data=write_file(text), label=label)
-
-    stored = new.with_parameters(digest=compute_digest(text.encode()))
-
-    assert stored.identity != new.identity
-    assert stored.build(Streams(0, 2)).problem.arm_names == former_arms != new.build(Streams(0, 2)).problem.arm_names
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "1 |e :0.5 :0.25\n2 |e :1\n",
-        "1 | a\u00a0b\n2 | c\n",
-        SPARSE_ARFF,
-        WORDS + "0,1,no,x % seen\n",
-        "1::2::3\n4::5::6\n",
-    ],
-)
-def test_digest_changes_if_the_file_is_now_parsed_differently(text):
-    assert environment("classification", data=write_file(text)).given["digest"] != compute_digest(text.encode())
-
-
-@pytest.mark.parametrize(
-    "text",
-    ["a,b\n10,2\n3,4\n", "0,1\n5,6\n", "1 | a:10.5\n2 | c\n", "10 1:1 20:1\n", "% 10 %\n" + WORDS + "0,10,no,x\n"],
-)
-def test_digest_is_unchanged_if_the_file_is_parsed_as_before(text):
-    assert environment("classification", data=write_file(text)).given["digest"] == compute_digest(text.encode())
 
 
 @pytest.mark.parametrize(
@@ -255,21 +214,15 @@ def test_feature_that_a_libsvm_test_file_lacks_is_zero(rare):
 @pytest.mark.parametrize(
     ("name", "roles"), [("classification", {"label": "y"}), ("labels", {"label": "y"}), ("failures", {"right": "y"})]
 )
-def test_identifiers_are_features_only_in_runs_before_0_4_0(name, roles):
+def test_identifiers_are_no_default_features(name, roles):
     text = "id,x,y\n" + "".join(f"{i},{i * 7 % 5},{i % 2}\n" for i in range(30))
     new = environment(name, data=write_file(text), **roles)
-
-    declared = new.with_parameters(digest=compute_digest(text.encode()))
-
-    stored = _list_candidate_versions(declared, "0.3.0")[0]
-    assert stored.identity == declared.identity != new.identity
-    assert _list_candidate_versions(declared, "0.4.0")[0] == declared
 
     def features(spec):
         world = spec.build(Streams(0, 2))
         return (world.observe(1) if name == "classification" else world.problem.arm_values).tolist()
 
-    assert features(stored) == features(environment(name, data="./data", features=["id", "x"], **roles))
+    assert features(new) != features(environment(name, data="./data", features=["id", "x"], **roles))
     assert features(new) == features(environment(name, data="./data", features=["x"], **roles))
 
 

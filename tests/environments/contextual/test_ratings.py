@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import tracemalloc
-from dataclasses import replace
 
 import numpy as np
 import pandas as pd
@@ -263,10 +262,9 @@ def test_outcomes_are_the_ratings_of_the_current_user():
 def test_only_rated_items_have_features():
     columns = {"data": make_group_ratings(), **COLUMNS, "features": ["group"], "item_features": ["genre"]}
     world = build(**columns)
-    former = build(**columns, version=1)
 
     for t in range(1, 20):
-        np.testing.assert_array_equal(world.observe(t), former.observe(t) * ~world.problem.absent(t))
+        np.testing.assert_array_equal(world.observe(t).any(axis=0), ~world.problem.absent(t))
 
 
 def test_ratings_need_less_memory_than_a_dense_matrix():
@@ -285,8 +283,6 @@ def test_ids_are_categories(role, column, n):
     columns = {"data": make_group_ratings(), **COLUMNS, role: [column]}
 
     assert build(**columns).problem.context.n_features == n + 1
-    assert build(**columns, version=1).problem.context.n_features == 2
-    assert environment("scored", **columns).identity != environment("scored", **columns, version=1).identity
 
 
 @pytest.mark.parametrize(
@@ -349,16 +345,13 @@ def test_file_has_the_features_of_its_data_frame(separator, heading, write, tmp_
     "cells",
     [["Graz, AT", "Linz, AT", "Bonn, DE"], ["(0, 5]", "(5, 9]", "(0, 9]"], [f"{a},{b}" for a in "ab" for b in "xyz"]],
 )
-def test_commas_in_ordinary_categories_change_neither_features_nor_key(cells):
+def test_commas_in_ordinary_categories_separate_no_labels(cells):
     table = environment("classification", data=make_genre_table(cells * 2), label="y")
 
     assert table.build(Streams(0, 2)).problem.context.n_features == len(cells) + 1
-    assert table.identity == replace(table, release="0.5.0").identity
 
 
-def test_categories_and_former_releases_keep_cells_whole():
+def test_categories_keep_cells_whole():
     table = environment("classification", data=make_genre_table([*map("|".join, GENRES)]), label="y")
 
-    for whole in (table.with_parameters(categories=["genres"]), replace(table, release="0.5.0")):
-        assert whole.build(Streams(0, 2)).problem.context.n_features == 5 + 1
-        assert whole.identity != table.identity
+    assert table.with_parameters(categories=["genres"]).build(Streams(0, 2)).problem.context.n_features == 5 + 1

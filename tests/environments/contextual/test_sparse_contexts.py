@@ -100,7 +100,7 @@ def test_small_matrix_is_dense_for_a_linear_agent_and_sparse_for_a_sparse_one():
     assert (env.observe(1) == build(spec, agent("linucb_auto")).observe(1)).all()
 
 
-def test_wide_matrix_of_few_cells_becomes_a_table_as_in_release_0_3_0():
+def test_wide_matrix_of_few_cells_becomes_a_table():
     x = sparse.coo_array(([1.0, 2.0], ([0, 1], [5, 5000])), shape=(2, 5001))
 
     assert convert_arrays({"data": (x, [0, 1])})["data"].shape == (2, 5002)  # with the label

@@ -90,7 +90,7 @@ def test_missing_value_in_a_complete_column_is_imputed_with_one_warning(tmp_path
     assert np.array_equal(found[1], rows.context(row | {"weight": 70}))
 
 
-def test_former_policy_file_imputes_only_stored_means(tmp_path):
+def test_policy_file_without_fills_imputes_only_stored_means(tmp_path):
     def load_old(standardise):
         save_and_load_policy(make_spec(features=["weight"], standardise=standardise), tmp_path)
         metadata, arrays = read_policy_file(tmp_path / "policy.npz")

@@ -88,7 +88,7 @@ def test_y_is_matched_to_x_by_index():
 
     assert digest(y.sample(frac=1, random_state=0)) == digest(y[::-1].to_numpy())
 
-    with pytest.warns(UserWarning, match="matched by position"):
-        assert digest(y) == digest(y.to_numpy())
+    with pytest.raises(BadParameter, match="in different orders"):
+        digest(y)
     with pytest.raises(BadParameter, match="index of y lacks the row 0 of X"):
         digest(y.set_axis(COUNTER))

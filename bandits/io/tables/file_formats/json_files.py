@@ -40,13 +40,13 @@ def read_json_table(content: bytes, *, verbatim: bool = False, whole: bool = Fal
     try:
         data = _parse_json(content, 1, options)
     except _SeveralValues:
-        if whole:
-            return pd.DataFrame(_parse_json_records(content.decode(errors="replace")), dtype=object), []
-        if not verbatim:
+        if whole or verbatim:  # a second reading, so the text is valid
+            data = [*_parse_json_records(content.decode(errors="replace"), options)]
+        else:
             with suppress(ArrowInvalid):  # a column mixes words and numbers
                 return _read_json_lines(content), []
-        lines = enumerate(content.splitlines(), start=1)
-        data = [_parse_json(line, number, options) for number, line in lines if line.strip()]
+            lines = enumerate(content.splitlines(), start=1)
+            data = [_parse_json(line, number, options) for number, line in lines if line.strip()]
 
     remarks = []
     if isinstance(data, dict):  # the table may be one entry beside metadata
@@ -80,11 +80,12 @@ def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
         ) from None
 
 
-def _parse_json_records(text: str) -> Iterator[dict[str, Any]]:
+def _parse_json_records(text: str, options: dict[str, Any]) -> Iterator[dict[str, Any]]:
     """Yield the objects of a valid text. Arrow also reads objects that share a line, or span several lines."""
+    decoder = json.JSONDecoder(**options)
     end = 0
     while start := re.compile(r"\{|null").search(text, end):
-        record, end = json.JSONDecoder().raw_decode(text, start.start())
+        record, end = decoder.raw_decode(text, start.start())
         yield record or {}
 
 
