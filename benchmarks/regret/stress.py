@@ -144,6 +144,39 @@ class StressContexts:
         return Feedback(reward=reward, regret=self.means.max(axis=0) - mean)
 
 
+@register_environment("stress_treatments")
+class StressTreatments:
+    """Four treatments whose means are linear in four uniform features, with Gaussian noise of a declared level.
+
+    Args:
+        effect: Standard deviation of the weights, which are clipped at twice that value.
+        harm: Loss of the last treatment in every context.
+        sd: Noise level.
+        standardised: Features have the mean 0 and the variance 1.
+    """
+
+    def __init__(self, streams, *, effect: float = 1.0, harm: float = 0.0, sd: float = 0.1, standardised: bool = False):
+        self.streams = streams
+        self.sd = sd
+        self.standardised = standardised
+        self.weights = effect * streams.instance.normals(0, 5 * 4).clip(-2, 2).reshape(5, 4, -1)
+        self.weights[-1, -1] -= harm
+        self.lanes = np.arange(streams.size)
+        self.problem = Problem(n_arms=4, noise_sd=sd, context=Context(n_features=5, per_arm=False))
+
+    def observe(self, t):
+        x = np.vstack([self.streams.context.uniforms(t, 4), np.ones(self.lanes.size)])
+        self.means = np.empty(self.weights.shape[1:])
+        inner_products(self.weights, x[:, None], self.means)
+        if self.standardised:
+            x[:-1] = 12.0**0.5 * (x[:-1] - 0.5)
+        return x
+
+    def step(self, t, action):
+        mean = self.means[action, self.lanes]
+        return Feedback(reward=mean + self.sd * self.streams.reward.normal(t), regret=self.means.max(axis=0) - mean)
+
+
 @register_environment("stress_scores")
 class StressScores:
     """Twelve arms with scores in [0, 1]: a mean from 0.55 to 0.8, plus uniform noise of standard deviation ``sd``."""
@@ -277,6 +310,11 @@ def build_contextual(seed):
         "arms far apart": ({"context_share": 0.3, "sd": 0.1}, 0.1),
     }
     conditions = {name: (environment("stress_contexts", **given), noise) for name, (given, noise) in changes.items()}
+    conditions |= {
+        "treatments": (environment("stress_treatments"), 0.1),
+        "a harmful arm": (environment("stress_treatments", harm=8.0), 0.1),
+        "a harmful arm, weak context": (environment("stress_treatments", effect=0.1, harm=8.0, sd=0.5), 0.5),
+    }
     adverts = environment("stress_adverts", has_context=True)
     recommended = (
         agent("linucb_auto"),

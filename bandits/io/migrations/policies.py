@@ -139,6 +139,16 @@ def _add_payouts(state: State, metadata: Metadata) -> State:
     return state
 
 
+def _add_thompson_payouts(state: State, metadata: Metadata) -> State:
+    """Complete `lin_ts_auto` up to version 2. No arm counts as surely bad until it has new rewards."""
+    state = dict(state)
+    for prefix in _find_agents(state, ("radius", "span", "models/lower", "pulls"), lacking=("payouts",)):
+        n_arms = 1 if metadata["problem"]["context"]["per_arm"] else metadata["problem"]["n_arms"]
+        shape = n_arms, state[f"{prefix}pulls"].shape[-1]
+        state[f"{prefix}payouts"] = np.stack([np.full(shape, value) for value in _NEW_PAYOUTS])
+    return state
+
+
 def _add_concentrations(state: State, metadata: Metadata) -> State:
     """Complete version 1 of `information_index`, which gave all observations of an arm equal weights."""
     state = dict(state)
@@ -161,4 +171,11 @@ def _add_dispersions(state: State, metadata: Metadata) -> State:
     return state
 
 
-_STATE_STEPS = (_drop_second_experts, _convert_hash_table, _add_payouts, _add_concentrations, _add_dispersions)
+_STATE_STEPS = (
+    _drop_second_experts,
+    _convert_hash_table,
+    _add_payouts,
+    _add_thompson_payouts,
+    _add_concentrations,
+    _add_dispersions,
+)
