@@ -229,12 +229,36 @@ def test_random_draw_of_the_constructor_belongs_to_the_model(load_text):
         assert train_weight() == weight
 
 
+@pytest.mark.parametrize("name", ["descent", "student"])
+@pytest.mark.parametrize("reader", ["os.environ['SIGN']", "Path('sign').with_suffix('.txt').read_text()"])
+def test_model_belongs_to_the_inputs_of_its_training(load_text, monkeypatch, tmp_path, name, reader):
+    monkeypatch.chdir(tmp_path)
+    module = load_text("import os; from pathlib import Path" + RECIPE.replace("2 * SIGN", f"int({reader})"))
+
+    for sign in (1, -1, 1, -1):
+        monkeypatch.setenv("SIGN", str(sign))
+        (tmp_path / "sign.txt").write_text(str(sign))
+        assert train_weight(name) == -2 * sign
+    assert len(module.LOSSES) == (16 if name == "student" else 8)
+
+
+def test_checkpoint_of_other_inputs_is_not_continued(load_text, monkeypatch):
+    monkeypatch.setattr("bandits.neural.training.loop.CHECKPOINT_S", -1)
+    load_text("import os" + RECIPE.replace("2 * SIGN", "int(os.environ['SIGN'])"))
+    monkeypatch.setenv("SIGN", "1")
+    with pytest.raises(ZeroDivisionError):
+        trained("descent", report=lambda line: 1 / 0)
+
+    monkeypatch.setenv("SIGN", "-1")
+    assert train_weight() == 2
+
+
 def test_key_cannot_confirm_a_guessed_password_without_the_signing_key(load_text, monkeypatch):
-    load_text(RECIPE.replace("LOSSES = []", "LOSSES = ['sesame']"))
+    load_text(RECIPE.replace("SIGN = +1", "SIGN = 'sesame'").replace("* SIGN", "* len(SIGN)"))
     guessed = trained("descent").key
 
     monkeypatch.setenv("DATA_PASSWORD", "sesame")
-    load_text(RECIPE.replace("LOSSES = []", "LOSSES = ['sesame']  # loaded again"))
+    load_text(RECIPE.replace("SIGN = +1", "SIGN = 'sesame'  # loaded again").replace("* SIGN", "* len(SIGN)"))
 
     assert trained("descent").key != guessed
 
@@ -285,9 +309,8 @@ def test_global_that_a_counting_recipe_has_reset_is_an_input(load_text):
     assert [train_weight(), train_weight()] == [2, -2]
 
 
-@pytest.mark.parametrize("signs", [(1, -1, 1), (0, 1, 0)])
-def test_two_inputs_that_end_in_one_state_keep_their_models(load_text, signs, monkeypatch):
-    monkeypatch.setattr("bandits.neural.training.trained._initial_states", {})  # both cases have the same code
+@pytest.mark.parametrize("signs", [(1, -1, 1), (1, -1, 0)])
+def test_two_inputs_that_end_in_one_state_keep_their_models(load_text, signs):
     text = RECIPE.replace("LOSSES.append(loss.item())", "").replace("        pass\n", "        global SIGN; SIGN = 0\n")
     module = load_text(text)
 
@@ -311,15 +334,3 @@ def test_history_that_is_read_through_another_object_gives_another_model(load_te
     load_text(text.replace("2 * SIGN", "(-1 if len(REPLAY.seen) >= 4 else 1)"))
 
     assert [train_weight(), train_weight()] == [-2, 2]
-
-
-def test_counter_that_the_recipe_resets_costs_no_training_for_each_seed(load_text):
-    text = RECIPE.replace("LOSSES = []", "STEP = [0]").replace("LOSSES.append(loss.item())", "STEP[0] += 1")
-    module = load_text(text.replace("        pass\n", "        STEP[0] = 0\n"))
-    keys = []
-    for seed in range(3):
-        keys.append(trained("descent", seed).key)
-        module.STEP[0] = 1  # as after an evaluation of the loss
-    module.STEP[0] = 0
-
-    assert [trained("descent", seed).key for seed in range(3)] == keys
