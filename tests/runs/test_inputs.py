@@ -1,4 +1,4 @@
-"""After an edit of anything that user code reads, an update equals a fresh run. Without one, nothing plays."""
+"""After an edit of anything that user code reads, an update equals a fresh run. Without one, nothing is replaced."""
 
 from __future__ import annotations
 
@@ -42,14 +42,14 @@ def import_installed():
     import installed
     return installed.ARM
 """
+# An agent reads in the last round, which the short replay of an update does not reach.
 AGENT = """
 @register_agent("{name}")
 class Agent_{name}:
     def __init__(self, problem, streams): self.size = streams.size
     def update(self, t, action, feedback): pass
     def act(self, t, context=None, stem="arm"):
-        if t < 4: return np.zeros(self.size, int)
-        with open("played.txt", "a") as file: print("{name}", file=file)
+        if t < 101: return np.zeros(self.size, int)
         return np.full(self.size, int({expression}))
 """
 READERS = {  # most compute the name of their file, so that it stands nowhere in the code
@@ -76,7 +76,7 @@ READERS = {  # most compute the name of their file, so that it stands nowhere in
     "installed by name": "importlib.import_module('installed').ARM",
 }
 RUN = ["run", "--plugin", "mine.py", "--environment", "bernoulli(means=[1.0, 0.0])", "--agents", "first,second"]
-RUN += ["--horizon", "4", "--replications", "2", "--backend", "serial", "--quiet", "--out", "out"]
+RUN += ["--horizon", "101", "--replications", "2", "--backend", "serial", "--quiet", "--out", "out"]
 
 
 def write_agents(first: str, second: str) -> None:
@@ -121,34 +121,62 @@ def test_update_replays_only_after_an_input_changes(bandits, choose_arm, reader)
 
     assert bandits(*RUN).code == 0
 
-    Path("played.txt").unlink()
     Path("mine.py").write_text("# a comment" + Path("mine.py").read_text())
-    assert (bandits(*RUN).err, Path("played.txt").exists()) == ("kept 2 cells\n", False)
+    assert bandits(*RUN).err == "kept 2 cells\n"
 
     choose_arm(1)
     bandits(*RUN)
     assert list_regrets() == [1, 1]
 
 
-def test_changed_input_makes_only_the_reading_agent_stale(bandits, choose_arm):
-    write_agents(READERS["cache"], "np.loadtxt('many/0')")
+def test_changed_input_is_named(bandits, choose_arm):
+    write_agents(READERS["cache"], READERS["cache"])
     bandits(*RUN)
     choose_arm(1)
 
     assert "(arm.txt changed)" in bandits("resume", "out", "--replications", 3, "--backend", "serial").err
-    assert "kept 1 cell; 1 stale (arm.txt changed)" in bandits(*RUN).err
+    assert "2 stale (arm.txt changed)" in bandits(*RUN).err
 
 
-def test_parts_without_inputs_are_replayed_once(bandits, choose_arm):
+def test_parts_without_inputs_get_them_from_a_replay(bandits, choose_arm):
     write_agents(READERS["cache"], READERS["cache"])
     bandits(*RUN, "--pdb")
 
-    for is_replayed in (True, False):
-        Path("played.txt").unlink()
-        assert (bandits(*RUN).err, Path("played.txt").exists()) == ("kept 2 cells\n", is_replayed)
+    assert bandits(*RUN).err == "kept 2 cells\n"
 
     choose_arm(1)
     assert "2 stale (arm.txt changed)" in bandits(*RUN).err
+
+
+SHOP = """
+import subprocess
+from bandits import Experiment
+
+class Shop:
+    n_arms = 2
+
+    def __init__(self):
+        self.gap = float(subprocess.check_output("cat gap.*", shell=True))
+
+    def step(self, arm):
+        return 0.0, self.gap
+
+EXPERIMENT = Experiment(name="s", environments=[Shop], agents=["uniform"], horizon=2000, replications=4)
+"""
+
+
+@pytest.mark.parametrize("options", [(), ("--log", "summary", "--replications", 400)])
+def test_short_replay_notices_an_input_that_cannot_be_recorded(bandits, options):
+    Path("study.py").write_text(SHOP)
+    study = ("run", "study.py", "--backend", "serial", "--quiet", "--out", "out", *options)
+    Path("gap.txt").write_text("0.5")
+    bandits(*study)
+    assert bandits(*study).err == "kept 1 cell\n"
+
+    Path("gap.txt").write_text("1.0")
+    assert "a short replay gives other results" in bandits("resume", "out", "--replications", 600, *study[2:5]).err
+    assert "1 stale (a short replay gives other results)" in bandits(*study).err
+    assert list_regrets() == [2000]
 
 
 def test_copied_project_tracks_the_copied_inputs(bandits, choose_arm, monkeypatch, tmp_path_factory):

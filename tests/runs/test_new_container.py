@@ -94,7 +94,7 @@ def stamp_parts(folder):
 )
 def test_interrupted_simulation_and_trial_continue_in_a_moved_folder(in_new_container, monkeypatch, command):
     write_study('len(AT_IMPORT + os.environ["HUB_TOKEN"])', top='os.environ["HUB_TOKEN"]')
-    monkeypatch.delattr(StalenessCheck, "_reproduces_log")  # nothing may be replayed
+    monkeypatch.delattr(StalenessCheck, "_reproduces_log")  # nothing may be replayed in full
     monkeypatch.delattr(StalenessCheck, "_has_other_results")
     with mock.patch.object(SilentProgress, "advance", side_effect=KeyboardInterrupt):
         assert in_new_container("run", "study.py", "--out", "first", "--quiet").code != 0
