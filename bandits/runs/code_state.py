@@ -13,8 +13,10 @@ from pathlib import Path
 from typing import cast
 
 from ..errors import PlayError, PluginError
+from ..io.plugins.callables import is_code
 from ..io.plugins.files import hash_plugins, plugins
 from ..io.plugins.fingerprint import Fingerprint, fingerprint
+from ..io.plugins.module_values import list_variables
 from ..io.plugins.sources import Source, is_installed, read_loaded_modules, read_local_sources, read_module_sources
 from ..registry import Kind, find
 from ..scheduler.declaration import Declaration
@@ -60,21 +62,18 @@ def read_code_states(experiment: Declaration, call_isolated: IsolatedCall) -> di
 
 
 def find_diverged_modules(experiment: Declaration, call_isolated: IsolatedCall) -> list[str]:
-    """Return the user's modules that an experiment needs and that differ between this process and a worker.
+    """Return the user's modules that an experiment needs, and whose code was edited but not reloaded.
 
-    A worker imports a module from its file. So the worker sees edits that were not reloaded here, and misses variables
-    that were set from outside the module.
+    A worker imports a module from its file, and gets only the values of its variables from this process.
     """
-    definitions = find_definitions(list_declared_specs(experiment)).values()
-    used_modules = {module for definition in definitions for module in fingerprint(definition.target).modules}
-    modules = []
-    if used_modules:
-        modules = [source.module for source in read_loaded_modules() if source.module in used_modules]
-    if not modules:
+    targets = [definition.target for definition in find_definitions(list_declared_specs(experiment)).values()]
+    modules = {source.module for source in read_loaded_modules()} if targets else set()
+    names = {(module, owner.partition(".")[0] or name) for module, owner, name in list_variables(targets)}
+    if not (digests := _hash_code([(module, name) for module, name in sorted(names) if module in modules])):
         return []
 
-    worker_digests = call_isolated("importing your modules", _hash_modules, modules)
-    return [module for module, digest in _hash_modules(modules).items() if digest != worker_digests[module]]
+    worker_digests = call_isolated("importing your modules", _hash_code, list(digests))
+    return sorted({name[0] for name, digest in digests.items() if digest != worker_digests.get(name)})
 
 
 def _take_fingerprints(names: Sequence[Name]) -> dict[Name, Fingerprint]:
@@ -83,8 +82,10 @@ def _take_fingerprints(names: Sequence[Name]) -> dict[Name, Fingerprint]:
     return {name: fingerprint(entry.target) for name, entry in entries.items() if entry is not None}
 
 
-def _hash_modules(modules: Sequence[str]) -> dict[str, str | None]:
-    return {module: fingerprint(importlib.import_module(module)).digest for module in modules}
+def _hash_code(names: Sequence[Name]) -> dict[Name, str | None]:
+    """Fingerprint the functions and classes among some globals, which are given by module and name."""
+    values = {(module, name): getattr(importlib.import_module(module), name, None) for module, name in names}
+    return {name: fingerprint(value).digest for name, value in values.items() if is_code(value)}
 
 
 def _build_code_state(origin: str, code_fingerprint: Fingerprint) -> CodeState:

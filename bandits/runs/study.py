@@ -122,8 +122,8 @@ def _warn_of_diverged_modules(experiment: Declaration, settings: Settings) -> No
     with IsolatedCall.of(settings) as call_isolated, suppress(PlayError):  # the run reports a module that crashes
         for module in find_diverged_modules(experiment, call_isolated):
             remark(
-                f"warning: the module {module} in this process differs from its file, and the run plays the file. "
-                "Reload it after an edit, and pass values as parameters of the agent or environment"
+                f"warning: the module {module} in this process differs from its file, and the run plays the code "
+                "in the file. Reload the module after an edit"
             )
 
 

@@ -355,13 +355,11 @@ def test_edited_oracle_makes_a_built_in_agent_stale(bandits, plugin):
 
 
 @pytest.mark.slow
-def test_module_modified_in_memory_is_reported(study, monkeypatch, capsys):
-    monkeypatch.syspath_prepend(study.parent)
-    exec(
-        AGENT_SOURCE.replace("from choice import ARM", "import choice").replace("ARM", "choice.ARM"),
-        {"__name__": "__main__"},
-    )
-    sys.modules["choice"].ARM = 1
+def test_module_that_was_edited_but_not_reloaded_is_reported(plugin, monkeypatch, capsys):
+    file = plugin("def choose(): return 0\n", "choice.py")
+    monkeypatch.syspath_prepend(file.parent)
+    exec(AGENT_SOURCE.replace("ARM)", "choose())").replace("ARM", "choose"), {"__name__": "__main__"})
+    edit_file(file, "0", "+1")
 
     run(STUDY.replace(agents=[agent("mine")]), "out", settings=SERIAL)
 

@@ -117,6 +117,11 @@ def find_code(reference: Reference) -> Code:
     raise ValueError(f"{reference.name} of {reference.module} is not known in this process: {remedy}")
 
 
+def list_declared_code() -> list[Code]:
+    """Return the user's functions and classes that parameters of this process refer to."""
+    return list(_declared.values())
+
+
 def pack_declared_code() -> tuple[tuple[Reference, bytes], ...]:
     """Pickle the declared code for workers."""
     packed = []
