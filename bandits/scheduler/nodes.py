@@ -1,4 +1,4 @@
-"""Comparison of nodes with the driver: a node plays the driver's code and data, or the run names the difference.
+"""Comparison of nodes with the driver: a node plays the driver's code and data, or its cells fail.
 
 The node lists the inputs of each task (`Node`), and the driver compares them with its own (`NodeCheck`), by the rules
 of `bandits.io.plugins.comparison`. Only hashes travel, since variables may hold secrets.
@@ -178,22 +178,17 @@ class NodeCheck:
         self._reported: set[object] = set()
 
     def find_failure(self, record: NodeRecord) -> str | None:
-        """Return the reason why the task's cell must fail; None if the node has the cell's own code."""
-        code = [read for read in record.reads if read.is_code and self._differs(read)]
-        return f"{_describe(code, record.node)}: {_REMEDIES['module']}" if code else None
+        """Return the reason why the task's cell must fail; None if the node has the cell's own code and data."""
+        groups = group_reads(read for read in record.reads if read.must_agree and self._differs(read))
+        return "; ".join(f"{_describe(group, record.node)}: {_get_remedy(group)}" for group in groups) or None
 
     def list_warnings(self, record: NodeRecord) -> list[str]:
-        """Return warnings that name the differences which no earlier task had."""
-        reads = []
-        for read in filter(self._differs, record.reads):
-            identity = str(Path(read.name).absolute()) if read.kind in PATH_KINDS else read.identity
-            if identity not in self._reported:
-                self._reported.add(identity)
-                reads.append(read)
+        """Return warnings that name the other differences which no earlier task had."""
+        reads = [read for read in record.reads if read.identity not in self._reported and self._differs(read)]
+        self._reported.update(read.identity for read in reads)
         return [
-            f"{_describe(group, record.node)}, so results may differ: "
-            f"{_REMEDIES.get(group[0].identity[0], _FILE_REMEDY)}. Then run the study again with the same --out, "
-            "which plays the affected cells again"
+            f"{_describe(group, record.node)}, so results may differ: {_get_remedy(group)}. Then run the study again "
+            "with the same --out, which plays the affected cells again"
             for group in group_reads(reads)
         ]
 
@@ -222,6 +217,10 @@ def _describe(reads: Sequence[Read], node: str) -> str:
     if all(read.state is None for read in reads):
         return f"the node {node} lacks {join_first_names(name_reads(reads), 'and')}, which the driver has"
     return describe_difference(reads, f"the node {node}", "the driver")
+
+
+def _get_remedy(reads: Sequence[Read]) -> str:
+    return _REMEDIES.get(reads[0].identity[0], _FILE_REMEDY)
 
 
 def _is_built_in(module: str) -> bool:

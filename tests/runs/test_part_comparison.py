@@ -1,4 +1,4 @@
-"""Parts that are merged have played the same code and data, or the merge names the difference."""
+"""Parts that are merged have played the same code and data, or the merge is refused. `load` keeps them apart."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from unittest import mock
 import pytest
 from snippets import as_a_new_process
 
+from bandits import load
 from bandits.io.store.run_folder import RunFolder
 
 STUDY = """
@@ -74,6 +75,18 @@ def merge(bandits):
     return merge_parts
 
 
+@pytest.fixture
+def refuse(bandits):
+    """Return a function that tries to merge all parts, and returns the refusal."""
+
+    def try_to_merge() -> str:
+        refused = bandits("merge", *sorted(Path().glob("part*")), "--out", "whole")
+        assert (refused.code, Path("whole").exists()) == (2, False)
+        return refused.err
+
+    return try_to_merge
+
+
 @pytest.mark.parametrize(
     ("top", "gap"),
     [
@@ -83,15 +96,19 @@ def merge(bandits):
         pytest.param("", 'dict(os.environ) and os.getenv("GAP", "0.1")', marks=slow),
     ],
 )
-def test_other_variable_is_named_once(play, merge, top, gap):
-    play(gap, top, GAP="0.5")
+def test_other_variable_is_refused_by_merge_and_kept_apart_by_load(play, refuse, top, gap):
     play(gap, top)
-    play(gap, top, GAP="0.7")
+    play(gap, top, GAP="0.5")
+    play(gap, top, GAP="0.5")
 
-    (warning,) = merge()
+    assert "$GAP differs between part1 and part2" in refuse()
 
-    assert warning.startswith("$GAP differs between")
-    assert all(part in warning for part in ("part1", "part2"))
+    with pytest.warns(UserWarning, match=r"\$GAP differs between part1 and part"):
+        rows = load(["part1", "part2", "part3"]).summary()
+    assert rows[["agent", "regret", "replications"]].round(6).values.tolist() == [
+        ["uniform", 0.5, 2],
+        ["uniform (part2)", 2.5, 4],
+    ]
 
 
 @slow
@@ -104,13 +121,11 @@ def test_other_variable_is_named_once(play, merge, top, gap):
         ("from labgaps import GAP", "GAP", "site-packages/labgaps.py", "the package labgaps"),
     ],
 )
-def test_other_file_or_package_is_named(play, merge, tmp_path, top, gap, file, name):
+def test_other_file_or_package_is_refused(play, refuse, tmp_path, top, gap, file, name):
     for number in (1, 2):
         play(gap, top, {file: f"GAP = 0.{number}"}, HOME=str(tmp_path / f"machine{number}"))
 
-    (warning,) = merge()
-
-    assert warning.startswith(f"{name} differs between")
+    assert f"{name} differs between" in refuse()
 
 
 def test_harmless_differences_get_no_warning(play, merge, tmp_path):
@@ -149,7 +164,7 @@ def test_other_source_that_a_cell_runs_is_refused(bandits, play):
     refused = bandits("merge", "part1", "part2", "--out", "whole")
 
     assert refused.code == 2
-    assert "different code: gaps.py differs" in refused.err
+    assert "different code or data: gaps.py differs" in refused.err
     assert not Path("whole").exists()
 
 
@@ -172,7 +187,7 @@ def test_other_library_or_engine_is_named(bandits, merge, entry, change, name):
 
 
 @slow
-def test_script_is_compared_by_its_fingerprints(bandits, merge):
+def test_script_is_compared_by_its_fingerprints(bandits, refuse):
     """No worker sees what a script reads on import."""
     start = """
 if __name__ == "__main__":
@@ -187,32 +202,29 @@ if __name__ == "__main__":
 
     run_script(1, "GAP", "0.5")
     run_script(2, "GAP", "0.1")
-    (warning,) = merge()
-    assert warning.startswith("a global variable of two_arms differs")
+    assert "a global variable of two_arms differs" in refuse()
+    assert load(["part1", "part2"]).summary()["regret"].round(6).tolist() == [2.5, 0.5]
 
     run_script(3, "GAP[:2]", "0.5")
-    assert "different code: the code of two_arms differs" in bandits("merge", "part1", "part3", "--out", "other").err
+    assert (
+        "different code or data: the code of two_arms differs"
+        in bandits("merge", "part1", "part3", "--out", "other").err
+    )
 
 
-@pytest.mark.parametrize("is_released", [False, pytest.param(True, marks=slow)])
-def test_warning_stays_until_an_update_replaces_the_cell(play, merge, bandits, monkeypatch, is_released):
-    for gap in ("0.5", "0.9"):
-        play('os.getenv("GAP")', GAP=gap)
+def test_other_credential_gets_a_warning_until_an_update_replaces_the_cell(play, merge, bandits, monkeypatch):
+    for password in ("sesame", "swordfish"):
+        play('len(os.getenv("DB_PASSWORD"))', DB_PASSWORD=password)
     merge()
-    if is_released:
-        folder = RunFolder("whole")
-        record = folder.read_record()
-        del record.differences
-        folder.write_record(record)
-    monkeypatch.setenv("GAP", "0.9")
+    monkeypatch.setenv("DB_PASSWORD", "swordfish")
 
     before = bandits("show", "whole")
     updated = bandits("run", "machine2/project/study.py", "--backend", "serial", "--out", "whole")
     after = bandits("show", "whole")
 
-    assert "$GAP differs" in before.out
+    assert "$DB_PASSWORD differs" in before.out
     assert "1 stale" in updated.err
-    assert "$GAP" not in after.out + after.err
+    assert "$DB_PASSWORD" not in after.out + after.err
 
 
 def test_parts_of_two_releases_get_a_warning(play, merge):

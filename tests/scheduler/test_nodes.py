@@ -1,4 +1,4 @@
-"""A node plays the driver's code and data, or the run names the difference. Harmless differences get no word."""
+"""A node plays the driver's code and data, or its cells fail. Harmless differences get no word."""
 
 from __future__ import annotations
 
@@ -76,6 +76,11 @@ class Lab:
     def run(self, *study: object):
         return self.command("run", *(study or ["study.py"]), "--ray-address", ADDRESS, "--out", "run", "--quiet")
 
+    def fail(self) -> str:
+        failed = self.run()
+        assert failed.code == 1
+        return failed.err
+
     def update(self, *study: object):
         return self.command("run", *(study or ["study.py"]), "--backend", "serial", "--out", "run", "--json")
 
@@ -99,27 +104,35 @@ def lab(bandits, tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("top", "gap"),
     [
-        ('GAP = os.environ.get("GAP", "0.1")', "GAP"),
-        pytest.param("", 'os.getenv("GAP", "0.1")', marks=pytest.mark.slow),
+        ("", 'os.getenv("GAP", "0.1")'),
+        pytest.param("", 'os.environ.setdefault("GAP", "0.1")', marks=pytest.mark.slow),
         pytest.param('os.environ.setdefault("GAP", "0.1")', 'os.environ["GAP"]', marks=pytest.mark.slow),
     ],
 )
-def test_missing_variable_is_named_once_and_an_update_plays_again(lab, monkeypatch, top, gap):
+def test_missing_variable_fails_the_cell(lab, monkeypatch, top, gap):
     monkeypatch.setenv("GAP", "0.54321")
     lab.node.variables = {"GAP": None}
     lab.write(gap, top)
 
     played = lab.run()
 
-    (warning,) = lab.warnings
-    assert (played.code, lab.regret) == (0, 10)
-    assert "$GAP" in warning
-    assert NODE in warning
-    assert "54321" not in warning
-    assert RunFolder("run").read_record().differences == [warning]
-    assert warning in str(load("run"))
+    assert played.code == 1
+    assert all(text in played.err for text in ("$GAP", NODE, "before 'ray start'"))
+    assert "54321" not in played.err
     assert (lab.update().code, lab.regret) == (0, 54.321)
-    assert "$GAP" not in str(load("run"))
+
+
+@pytest.mark.parametrize(
+    "top",
+    ['GAP = os.getenv("GAP", "0.1")', pytest.param('GAP = Path("gap.txt").read_text()', marks=pytest.mark.slow)],
+)
+def test_node_plays_what_the_driver_has_read_on_import(lab, monkeypatch, top):
+    monkeypatch.setenv("GAP", "0.5")
+    lab.node.variables = {"GAP": None}
+    lab.put("gap.txt", "0.5", "0.1")
+    lab.write("GAP", top)
+
+    assert (lab.run().code, lab.regret, lab.warnings) == (0, 50, [])
 
 
 def test_harmless_differences_get_no_warning(lab, monkeypatch, tmp_path):
@@ -147,20 +160,11 @@ def test_harmless_differences_get_no_warning(lab, monkeypatch, tmp_path):
     assert lab.command("resume", "run", "--replications", 3, "--ray-address", ADDRESS).code == 0
 
 
-@pytest.mark.parametrize(
-    ("top", "gap"),
-    [
-        ("", 'Path("gap.txt").read_text()'),
-        pytest.param('GAP = Path("gap.txt").read_text()', "GAP", marks=pytest.mark.slow),
-    ],
-)
-def test_older_file_is_named_and_an_update_plays_again(lab, top, gap):
+def test_older_file_fails_the_cell(lab):
     lab.put("gap.txt", "0.5", "0.1")
-    lab.write(gap, top)
+    lab.write('Path("gap.txt").read_text()')
 
-    assert (lab.run().code, lab.regret) == (0, 10)
-    (warning,) = lab.warnings
-    assert warning.startswith(f"gap.txt differs between the node {NODE} and the driver")
+    assert f"gap.txt differs between the node {NODE} and the driver: copy" in lab.fail()
     assert (lab.update().code, lab.regret) == (0, 50)
 
 
@@ -213,9 +217,7 @@ def test_file_in_the_home_folder_is_compared_with_the_drivers(lab, monkeypatch):
     lab.put("home/gap.txt", None, "0.2")
     lab.write('(Path.home() / "gap.txt").read_text()')
 
-    assert (lab.run().code, lab.regret) == (0, 20)
-    (warning,) = lab.warnings
-    assert warning.startswith(f"{lab.driver / 'gap.txt'} differs")
+    assert f"{lab.driver / 'gap.txt'} differs" in lab.fail()
 
 
 @pytest.mark.parametrize(
@@ -225,29 +227,23 @@ def test_file_in_the_home_folder_is_compared_with_the_drivers(lab, monkeypatch):
         pytest.param("data", 'Path(source, "gap.txt").read_text()', marks=pytest.mark.slow),
     ],
 )
-def test_older_file_that_a_parameter_names_gets_a_warning(lab, source, gap):
-    """The file may be a cache, which each machine fills for itself."""
+def test_older_file_that_a_parameter_names_fails_the_cell(lab, source, gap):
     lab.put("data/gap.txt", "0.5", "0.1")
     lab.write(gap, source=source)
 
-    assert (lab.run().code, lab.regret) == (0, 10)
-    (warning,) = lab.warnings
-    assert f"gap.txt differs between the node {NODE} and the driver, so results may differ: copy" in warning
+    assert f"gap.txt differs between the node {NODE} and the driver: copy" in lab.fail()
 
     lab.put("data/gap.txt", None, "0.5")
     assert (lab.run().code, lab.regret) == (0, 50)
 
 
 @pytest.mark.slow
-def test_cache_of_many_files_gets_one_warning(lab):
-    """A cache of joblib also holds source files, which nothing runs."""
+def test_many_other_files_are_counted(lab):
     for number in range(9):
         lab.put(f"cache/{number}.py", "driver", "node")
     lab.write('len([file.read_text() for file in Path(source).glob("*.py")]) / 10', source="cache")
 
-    assert (lab.run().code, lab.regret) == (0, 90)
-    (warning,) = lab.warnings
-    assert "and 6 more differ" in warning
+    assert "and 6 more differ" in lab.fail()
 
 
 @pytest.mark.parametrize(
@@ -283,18 +279,6 @@ def test_variable_that_the_cell_sets_is_no_difference(lab, monkeypatch, statemen
 
     assert (lab.run().code, lab.regret, lab.warnings) == (0, 30, [])
     assert len(lab.update().json["kept"]) == 1
-
-
-@pytest.mark.slow
-def test_default_in_place_of_the_drivers_value_is_named(lab, monkeypatch):
-    monkeypatch.setenv("GAP", "0.7")
-    lab.node.variables = {"GAP": None}
-    lab.write('os.environ.setdefault("GAP", "0.3")')
-
-    assert (lab.run().code, lab.regret) == (0, 30)
-    (warning,) = lab.warnings
-    assert warning.startswith("$GAP differs")
-    assert (lab.update().code, lab.regret) == (0, 70)
 
 
 @pytest.mark.parametrize(("on_node", "n_warnings"), [("4711", 0), pytest.param("1234", 1, marks=pytest.mark.slow)])
@@ -408,12 +392,10 @@ def test_package_with_other_line_endings_is_the_same_code(lab, lab_package):
 
 
 @pytest.mark.slow
-def test_constant_from_an_older_package_is_named(lab, lab_package):
+def test_constant_from_an_older_package_has_the_drivers_value(lab, lab_package):
     lab.write("GAP", "from labpack.arms import GAP")
 
-    assert (lab.run().code, lab.regret) == (0, 10)
-    (warning,) = lab.warnings
-    assert "the package labpack differs" in warning
+    assert (lab.run().code, lab.regret) == (0, 50)
 
 
 def test_project_with_src_and_data_plays_on_a_node_without_it(lab):

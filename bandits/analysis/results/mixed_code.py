@@ -20,7 +20,7 @@ def describe_mixed_code(log: Records | TrialRecords) -> list[str]:
     if len(log.folders) < 2:
         return []
     if isinstance(log, Records):
-        shown = {key for cell in log.cells for key in cell.list_logged_keys()}
+        shown = {key.partition(" ")[0] for cell in log.cells for key in cell.list_logged_keys()}
     else:
         shown = {trial.key for trial in log.cells}
 
@@ -30,7 +30,7 @@ def describe_mixed_code(log: Records | TrialRecords) -> list[str]:
         record = folder.read_record()
         versions[folder.place] = [record.versions.get(name) for name in ("bandits", "python")]
         for entry in record.user_code:
-            if shown.intersection(entry["cells"]):
+            if shown.intersection(entry["cells"]) and not (record.is_archive and isinstance(log, Records)):
                 definitions[entry["kind"], entry["name"]].setdefault(folder.place, []).append(entry)
 
     lines = []
