@@ -32,27 +32,39 @@ class RunView(RunFolder):
         self._archives = self.list_archives()
         self._snapshot = self._list_files("log")
 
+        self._tags: dict[str, str] = {}  # by key: the suffix of a cell that is set apart from those of other runs
         self._key_suffix = ""
         # Trials of two runs are never joined, so they need no suffix.
         if beside_others and self._record.is_archive and not self._record.is_neural:
             self._key_suffix = f" (replaced/{self.path.name})"
 
+    def set_apart(self, cell: str, tag: str) -> None:
+        """Append a tag such as " (run2)" to the key of a cell, and to the label of its agent."""
+        if tag:
+            self._tags[cell] = tag
+
+    def _get_tag(self, cell: str) -> str:
+        return self._tags.get(cell, self._key_suffix)
+
     def facts(self) -> dict[str, Any]:
         """Return the entries of run.json, as of before any update."""
         self._is_updated()  # refreshes the record, unless the run was updated
         record = self._record.copy()
-        record.timing = {key + self._key_suffix: cell_timing for key, cell_timing in record.timing.items()}
+        record.timing = {key + self._get_tag(key): cell_timing for key, cell_timing in record.timing.items()}
         if record.warnings:
-            record.warnings = {key + self._key_suffix: texts for key, texts in record.warnings.items()}
+            record.warnings = {key + self._get_tag(key): texts for key, texts in record.warnings.items()}
         return record.entries
 
     def cells(self) -> pa.Table:
         """Read cells.parquet."""
         cells = super().cells()
-        if not self._key_suffix:
+        if not (self._key_suffix or self._tags):
             return cells
+        tags = list(map(self._get_tag, cells["cell"].to_pylist()))
         for name in ("cell", "agent"):
-            tagged = pa.array([text + self._key_suffix for text in cells[name].to_pylist()], pa.string())
+            tagged = pa.array(
+                [text + tag for text, tag in zip(cells[name].to_pylist(), tags, strict=True)], pa.string()
+            )
             cells = cells.set_column(cells.column_names.index(name), name, tagged)
         return cells
 
@@ -62,10 +74,11 @@ class RunView(RunFolder):
         Raises:
             RunFolderError: An update has replaced the parts, which are in no archive either.
         """
-        if not cell.endswith(self._key_suffix):
+        key = cell.partition(" ")[0]
+        if cell != key + self._get_tag(key):
             return []
 
-        name = f"cell={cell.removesuffix(self._key_suffix)}"
+        name = f"cell={key}"
         folder = f"log/{name}"
         current_files = self._list_files(folder)[name]
         if current_files != self._snapshot[name] and not self._is_updated():
