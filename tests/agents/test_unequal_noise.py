@@ -9,7 +9,6 @@ from scipy import stats
 
 from bandits import Feedback, Problem, Streams, agent, environment, simulate
 from bandits.agents.multi_agent._evidence import arm_evidence, build_prior, likelihood_ratio
-from bandits.registry import lookup
 
 TEAM_AGENTS = (
     "centralised_ucb", "chawla_context_aware", "chawla_context_unaware", "clustered_thompson", "consensus_thompson",
@@ -24,27 +23,16 @@ def make_team(sd):
     return environment("multi_agent", of=arms, n_learners=4, peers=2)
 
 
-def play_former_and_current(instance, name, horizon=600, former_version=None):
-    former = agent(name, version=former_version or lookup("agent", name).version - 1)
-    sizes = {"horizon": horizon, "replications": 8, "checkpoints": 1}
-    return [simulate(instance, player, **sizes).to_pandas()["regret"] for player in (former, agent(name))]
+def measure_regret(instance, name, horizon):
+    return simulate(instance, name, horizon=horizon, replications=8, checkpoints=1).to_pandas()["regret"].mean()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", TEAM_AGENTS)
 def test_one_noisy_arm_does_not_widen_the_bounds_of_the_others(name):
     horizon = 30_000 if name.startswith(("chawla", "gosine")) else 1500  # at first, these recommend the noisy arm
-    former, current = play_former_and_current(make_team(SD), name, horizon)
 
-    assert current.mean() < 0.8 * former.mean()
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", TEAM_AGENTS)
-def test_equal_noise_keeps_the_bits_of_the_former_version(name):
-    former, current = play_former_and_current(make_team(0.7), name, horizon=100)
-
-    assert current.tolist() == former.tolist()
+    assert measure_regret(make_team(SD), name, horizon) < 0.8 * measure_regret(make_team(SD.max()), name, horizon)
 
 
 @pytest.mark.parametrize("player", [agent("gosine"), agent("isolated_ucb", tie="random")], ids=str)
@@ -82,11 +70,10 @@ def test_dispersion_is_the_variance_over_that_of_clicks():
 
 
 @pytest.mark.slow
-def test_horizon_index_gains_on_steady_scores_and_keeps_its_bits_on_clicks():
-    scores = environment("arms", family="clipped_gaussian", means=[3.6, 4.0, 3.2, 3.8], sd=0.15, interval=[1, 5])
-    former, current = play_former_and_current(scores, "horizon_index", horizon=3000, former_version=1)
-    assert current.mean() < 0.25 * former.mean()
+def test_horizon_index_gains_on_steady_scores():
+    """The control pays only the ends of the range, with the same means."""
+    means = np.array([3.6, 4.0, 3.2, 3.8])
+    scores = environment("arms", family="clipped_gaussian", means=means, sd=0.15, interval=[1, 5])
+    clicks = environment("bernoulli", means=(means - 1) / 4)
 
-    clicks = environment("bernoulli", means=[0.3, 0.45, 0.1])
-    former, current = play_former_and_current(clicks, "horizon_index", former_version=1)
-    assert current.tolist() == former.tolist()
+    assert measure_regret(scores, "horizon_index", 3000) < 0.25 * 4 * measure_regret(clicks, "horizon_index", 3000)

@@ -50,7 +50,7 @@ RUN = {
     "--set": ("ucb1.c=.5", lambda: STUDY.override("ucb1.c", 0.5)),
     "--sweep": ("ucb1.c=[.5,1,]", lambda: STUDY.sweep("ucb1.c", [0.5, 1])),
     "--shuffle-arms": ("", lambda: STUDY.replace(shuffle_arms=True)),
-    "--release": ("0.9.0", lambda: STUDY.replace(release="0.9.0")),
+    "--release": ("0.19.0", lambda: STUDY.replace(release="0.19.0")),
     "--smoke": ("", STUDY.smoked),
     "--checkpoints": ("5", lambda: STUDY.replace(checkpoints=5)),
     "--every": ("7", lambda: STUDY.replace(every=7)),

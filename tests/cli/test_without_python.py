@@ -63,7 +63,7 @@ def test_toml_file_supports_every_field_of_an_experiment(tmp_path):
         extras = ["pulls"]
         shuffle_arms = true
         block = 5
-        release = "0.5.0"
+        release = "0.19.0"
         goal = {revenue = "max"}
         tied = [[{"ucb1.c" = 1.0, "bernoulli.delay" = 0}]]
         smoke = {horizon = 9, agents = ["uniform"]}
@@ -78,7 +78,7 @@ def test_toml_file_supports_every_field_of_an_experiment(tmp_path):
         "every": 20, "extras": ("pulls",), "shuffle_arms": True, "block": 5, "environments": [COINS.named("coins")],
         "tied": [[{"ucb1.c": 1.0, "bernoulli.delay": 0}]], "smoke": {"horizon": 9, "agents": [agent("uniform")]},
         "agents": [agent("ucb1"), *(agent("gossip", learner=agent("ucb1", c=c)) for c in (1, 2))],
-        "release": "0.5.0", "goal": {"revenue": "max"},
+        "release": "0.19.0", "goal": {"revenue": "max"},
     }  # fmt: skip  # cases in rows
 
     assert expected.keys() == {field.name for field in fields(Experiment)} - {"figures"}, "a file has no code"

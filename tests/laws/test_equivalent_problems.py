@@ -115,8 +115,3 @@ def list_agents():
 @pytest.mark.parametrize("player", list(list_agents()))
 def test_agent_learns_the_remaining_arms_as_it_learns_them_alone(player):
     assert list_failures(player) == []
-
-
-@pytest.mark.slow
-def test_law_finds_a_leader_that_cannot_be_played():
-    assert list_failures(agent("imed", version=1)) == ["sold out", "slate"]

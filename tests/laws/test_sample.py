@@ -23,11 +23,10 @@ def test_sampled_agent_keeps_each_law_or_the_run_says_why_not(player):
 
 
 @pytest.mark.slow
-def test_laws_find_the_cover_that_depends_on_the_numbering():
-    (former,) = judge(agent("ucb_lp", version=1), "dense noise matrix")
-    (current,) = judge(agent("ucb_lp"), "dense noise matrix")
+def test_cover_of_ucb_lp_does_not_depend_on_the_numbering():
+    (verdict,) = judge(agent("ucb_lp"), "dense noise matrix")
 
-    assert (former.holds, current.holds) == (False, True)
+    assert verdict.holds
 
 
 def test_laws_find_a_width_that_ignores_the_unit():

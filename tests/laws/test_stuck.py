@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from bandits import agent, environment, simulate
+from bandits import agent
 from bandits.cli.catalogue import RECOMMENDED_AGENTS
 from laws.skewed import TABLES, measure_stuck_share
 
@@ -32,25 +32,16 @@ def test_few_replications_are_stuck(name, setting, table):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("name", "version"), [("linucb_auto", 4), ("hashed_ucb", 3)])
-def test_law_finds_that_contextual_agents_of_0_10_0_gave_up_large_baskets(name, version):
-    assert measure_stuck_share(agent(name, version=version), "context", "baskets", 100) > MOST_STUCK_IF_SLOW
-
-
-def test_law_finds_that_horizon_index_of_0_9_0_gave_up_a_risky_arm():
-    former, current = (
-        measure_stuck_share(agent("horizon_index", version=n), "alone", "safe and risky", 300) for n in (2, 3)
+def test_law_finds_that_a_greedy_contextual_agent_gives_up_large_baskets():
+    assert (
+        measure_stuck_share(agent("epsilon_greedy_linear", epsilon=0.0), "context", "baskets", 100) > MOST_STUCK_IF_SLOW
     )
 
-    assert current <= MOST_STUCK < 0.1 < former
 
-
-@pytest.mark.parametrize("family", ["gaussian", "bernoulli"])
-def test_horizon_index_keeps_the_bits_of_0_9_0_for_gaussian_rewards_and_clicks(family):
-    arms = environment(
-        f"{family}_side_observations", means=[0.01, 0.3, 0.97, 0.9], graph="cycle", self_loops=False, delay=3
+def test_law_finds_that_a_greedy_agent_gives_up_a_risky_arm_and_horizon_index_does_not():
+    greedy, recommended = (
+        measure_stuck_share(player, "alone", "safe and risky", 300)
+        for player in (agent("epsilon_greedy", epsilon=0.0), agent("horizon_index"))
     )
 
-    former, current = (simulate(arms, agent("horizon_index", version=n), horizon=400, replications=50) for n in (2, 3))
-
-    assert current.to_pandas()["reward"].equals(former.to_pandas()["reward"])
+    assert recommended <= MOST_STUCK < 0.1 < greedy

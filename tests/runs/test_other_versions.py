@@ -180,35 +180,3 @@ def test_declaration_is_recognised_in_the_form_of_version_0_1_0():
     assert are_equal_declarations(experiment.as_json(), stored)
     stored["agents"][0]["defaults"] = {"c": 3.0}
     assert not are_equal_declarations(experiment.as_json(), stored)
-
-
-REMEMBERING = """
-from bandits import Experiment, agent, environment, register_agent
-
-@register_agent("remembering")
-class Remembering:
-    remembers = ("round",)
-    def __init__(self, n_arms): self.total = 0
-    def select_arm(self, t):
-        self.round = t
-        return self.total % 2
-    def update(self, arm, reward): self.total += self.round
-
-coins = environment("bernoulli", means=[0.9, 0.4])
-E = Experiment(name="study", environments=[coins, coins.late(delay=1)], agents=[agent("remembering").pin("0.14.0")],
-               horizon=10, replications=2)
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:.*is not restored")
-def test_run_from_before_plain_classes_remembered_goes_on_unchanged(bandits, plugin):
-    def remove_pin(metadata) -> None:
-        metadata["versions"]["bandits"] = metadata["experiment"]["agents"][0].pop("release")
-
-    assert bandits("run", plugin(REMEMBERING, "study.py"), "--out", "run", *QUIET).code == 0
-    edit_metadata(remove_pin)
-
-    assert bandits("resume", "run", "--replications", 4, *QUIET).code == 0
-    assert [row["replications"] for row in bandits("show", "run", "--json").json] == [4, 4]
-    assert bandits("verify", "run").code == 0

@@ -15,7 +15,6 @@ from bandits import Context, Feedback, Policy, Problem, Streams, agent, environm
 from bandits.agents.contextual._hashed.weights import hash_index
 from bandits.agents.contextual._stacked.stack import restack
 from bandits.agents.contextual.hashed_ucb import HashedUCB
-from bandits.applications.serving import file
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.simulation.delays.queues import _decode_note, _encode_note
 
@@ -275,23 +274,9 @@ def test_spare_replication_has_no_table_and_plays_available_arms():
     assert len(player.weights.slots) == 1
 
 
-def test_hash_is_that_of_release_0_6_0():
+def test_hash_is_that_of_saved_policies():
     """A saved policy stores weights by slot, so another hash would assign the weights to other features."""
     assert [hash_index(index) for index in (0, 1, 12345)] == [201180407, 1691257637, 1571287077]
-
-
-def test_policy_with_the_table_layout_of_0_4_0_is_loaded(tmp_path):
-    x, y = make_topic_data(60)
-    policy = Policy(agent("hashed_ucb"), environment("classification", data=(x, y)))
-    policy.learn(x, np.arange(60) % 3, np.arange(60) % 3 == y)
-    policy.save(tmp_path / "policy.npz")
-    metadata, arrays = file.read_policy_file(tmp_path / "policy.npz")
-    for former, name in (("keys", "slots"), ("table", "values")):
-        arrays[f"agent/weights/{former}"] = arrays.pop(f"agent/weights/{name}").swapaxes(0, 1).repeat(2, axis=1)
-    arrays["agent/weights/n_filled"] = arrays["agent/weights/n_filled"].repeat(2)
-    file.write_policy_file(tmp_path / "policy.npz", metadata, arrays)
-
-    assert np.array_equal(Policy.load(tmp_path / "policy.npz").estimates_many(x), policy.estimates_many(x))
 
 
 def test_available_arm_with_few_rewards_is_forced_with_probability_one_in_k():

@@ -6,7 +6,6 @@ import numpy as np
 import pytest
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment, simulate
-from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.numerics.kernels import HUGE
 
 both_agents = pytest.mark.parametrize("name", ["linucb_auto", "lin_ts_auto"])
@@ -270,29 +269,6 @@ def test_forced_exploration_finds_the_rim_of_the_wheel_bandit(name):
     regret = simulate(env_spec, agent(name), horizon=2000, replications=64).to_pandas(at=2000)["regret"]
 
     assert (regret > 2000 * env_spec.build(Streams(0, 2)).uniform_regret).sum() <= 1
-
-
-@pytest.mark.parametrize(
-    ("name", "arms", "total"),
-    [
-        ("linucb_auto", {"n_arms": 3, "n_features": 2, "shared": True}, "0x1.a8990bea5f42dp+6"),
-        ("linucb_auto", {"n_arms": 20, "n_features": 3, "fixed": True}, "0x1.8b7034954c993p+7"),
-        ("lin_ts_auto", {"n_arms": 3, "n_features": 2, "shared": True}, "0x1.7598a5499c685p+6"),
-    ],
-)
-def test_policy_of_release_0_3_keeps_the_old_algorithm(name, arms, total, tmp_path):
-    """The totals are those of that release, whose files do not name the agent's version."""
-    env_spec = environment("linear", **arms)
-    file = tmp_path / "policy.npz"
-    Policy(agent(name), env_spec).save(file)
-
-    assert Policy.load(file).spec.entries[0].version == agent(name).entries[0].version
-
-    metadata, arrays = read_policy_file(file)
-    del metadata["agent_version"]
-    write_policy_file(file, metadata, arrays)
-    Policy.load(file).save(file)
-    assert Policy.load(file).play(env_spec, 300).sum() == pytest.approx(float.fromhex(total), abs=1e-9)
 
 
 @both_agents

@@ -82,7 +82,7 @@ def make_long_vectors(context, has_blocks):
 def test_actions_and_weights_match_the_dense_reference(name, problem, parameters, scale, passes, rate):
     is_shared = problem is SHARED
     has_blocks = is_shared or "blocks" in parameters
-    player = agent(name, version=1, ridge=RIDGE, **parameters).build(problem, Streams(1, SIZE))
+    player = agent(name, standardise=False, ridge=RIDGE, **parameters).build(problem, Streams(1, SIZE))
     inner, outer = player.trained.network
     references = [DenseReference(inner[..., b], outer[:, 0, b], passes, rate, is_shared) for b in range(SIZE)]
     draws = Streams(1, SIZE).agent
@@ -143,7 +143,7 @@ def test_invalid_parameter_is_rejected(parameters):
 
 
 @pytest.mark.parametrize("name", ["neural_ucb", "neural_thompson", "neural_linear"])
-def test_former_names_do_not_take_the_new_options(name):
+def test_published_agents_do_not_take_the_options_of_the_self_tuning_ones(name):
     assert not agent(name).takes("blocks")
     assert not agent(name).takes("initial_size")
 
@@ -226,7 +226,7 @@ def test_defaults_are_as_strong_as_the_published_recipes_on_digits():
 
 @pytest.mark.slow
 def test_defaults_do_not_fit_the_noise_of_a_long_run():
-    """With a rate that does not fall, the new agent has twice the regret of the former one."""
+    """With a rate that does not fall, neural_ucb_auto has twice the regret of neural_ucb."""
     noisy = environment("linear", n_arms=5, n_features=8, shared=True)
 
     log = simulate(noisy, ["neural_ucb_auto", "neural_ucb"], horizon=6000, replications=8)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -387,9 +386,9 @@ def test_learners_of_different_bandits_never_mix(name):
 def test_disconnected_learner_counts_rewards_once_and_shares_after_reconnecting(name):
     away = RING_OF_FIVE.with_parameters(away=[[0, 1, 30]])
 
-    # Version 1 counted each reward five times. In the end, learner 0 knows of all 5 * 90 pulls.
-    for version, horizon, counted in ((None, 30, 30), (1, 30, 150), (None, 90, 450)):
-        env, player = build(away, replace(agent(name), version=version))
+    # In the end, learner 0 knows of all 5 * 90 pulls.
+    for horizon, counted in ((30, 30), (90, 450)):
+        env, player = build(away, agent(name))
         play(env, player, horizon)
         assert 5 * player.estimates()[0][0].sum(axis=0) == pytest.approx(counted, rel=1e-6)
 

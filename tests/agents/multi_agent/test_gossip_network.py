@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import warnings
-from dataclasses import replace
 from functools import partial
 
 import numpy as np
@@ -149,15 +148,6 @@ def test_next_arrival_is_the_earliest_message_in_transit():
         network.pull(t, make_offers(4, 2))
 
     assert [network.find_next_arrival(latest) for latest in (9, 20)] == [9, 10]
-
-
-def test_forwarded_reply_can_be_charged_to_the_asker():
-    network = Network(Streams(0, 3).network, 12, 8)
-    groups = Design(np.arange(12) % 2).groups(6)
-
-    network.pull(1, np.zeros((12, 3), dtype=np.int64), hand_over=groups, charge_asker=True)
-
-    assert (network.messages == 1).all()
 
 
 def test_delayed_reply_holds_the_offer_of_the_request_round():
@@ -396,9 +386,8 @@ def test_random_sticky_sets_need_paths_too(name):
 def test_sticky_size_is_per_bandit_or_gives_a_warning():
     uneven = environment("collaborative", n_learners=5, n_bandits=2, n_arms=12, assignment=[0, 0, 0, 0, 1])
 
-    for version, sizes in ((None, [3, 3, 3, 3, 12]), (1, [12] * 5)):
-        _, player = build(uneven, replace(agent("gossip"), version=version))
-        assert sum(player.keeps(np.full(5, arm))[:, 0].astype(int) for arm in range(12)).tolist() == sizes
+    _, player = build(uneven, agent("gossip"))
+    assert sum(player.keeps(np.full(5, arm))[:, 0].astype(int) for arm in range(12)).tolist() == [3, 3, 3, 3, 12]
 
     assert "all sticky sets have the 12 arms" in list_remarks(uneven, "chawla_context_unaware")[0]
 

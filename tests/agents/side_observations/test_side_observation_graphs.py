@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import dataclasses
-import pickle
 import tracemalloc
 
 import numpy as np
 import pytest
 from scipy import stats
 
-from bandits import Policy, Streams, agent, environment, registry, simulate
-from bandits.applications.serving.file import read_policy_file, write_policy_file
+from bandits import Streams, agent, environment, registry, simulate
 from bandits.errors import UnsupportedProblem
 from bandits.simulation.specs import Spec
 
@@ -32,10 +29,6 @@ def make_gaussian(**parameters) -> Spec:
 def simulate_regrets(env_spec: Spec, player: Spec, horizon: int, replications: int, seed: int = 0) -> np.ndarray:
     log = simulate(env_spec, player, horizon=horizon, replications=replications, checkpoints=1, seed=seed)
     return log.to_pandas()["regret"].to_numpy()
-
-
-def make_version_1(name: str) -> Spec:
-    return dataclasses.replace(AGENTS[name], version=1)
 
 
 # --- the numbers of the arms
@@ -59,8 +52,8 @@ def test_renumbering_the_arms_does_not_change_the_mean_regret(name):
         assert compute_renumbering_p_value(AGENTS[name], *PAIRS) > 1e-3
 
 
-def test_renumbering_check_detects_the_ordered_initialisation_of_version_1():
-    assert compute_renumbering_p_value(make_version_1("pooled_thompson"), *PAIRS) < 1e-9
+def test_renumbering_check_detects_an_agent_that_prefers_low_numbers():
+    assert compute_renumbering_p_value(agent("always", arm=1), *PAIRS) < 1e-9
 
 
 @pytest.mark.parametrize("name", ["pooled_thompson", "pooled_ucb", "information_index", "horizon_index"])
@@ -97,29 +90,6 @@ def test_almost_noiseless_observer_is_not_overplayed(name, sd):
 
 
 # --- former versions
-
-
-def test_version_1_initialises_in_arm_order_and_can_be_pickled():
-    env = make_gaussian(means=PAIRS[0], graph=PAIRS[1]).build(Streams(0, 8))
-    player = pickle.loads(pickle.dumps(make_version_1("pooled_ucb").build(env.problem, Streams(0, 8))))
-
-    assert [set(player.act(t)) for t in (1, 2, 3)] == [{0}, {2}, {4}]
-
-
-def test_policy_file_without_a_version_goes_on_as_version_1(tmp_path):
-    env_spec = make_gaussian(means=PAIRS[0], graph=PAIRS[1])
-    path = tmp_path / "policy.npz"
-    policy = Policy(agent("lp_thompson"), env_spec)
-    policy.save(path)
-
-    assert Policy.load(path).spec.entries[0].version > 1
-
-    metadata, arrays = read_policy_file(path)
-    del metadata["agent_version"]
-    write_policy_file(path, metadata, arrays)
-    rewards = Policy.load(path).play(env_spec, 60)
-    assert (rewards == Policy(make_version_1("lp_thompson"), env_spec).play(env_spec, 60)).all()
-    assert (rewards != policy.play(env_spec, 60)).any()
 
 
 # --- large graphs

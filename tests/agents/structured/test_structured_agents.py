@@ -122,12 +122,12 @@ def test_search_without_opening_starts_anywhere_and_stays_beside_the_leader(name
 
 
 @pytest.mark.parametrize("name", ["imed_ub", "osub"])
-def test_opening_is_the_default_since_version_2(name):
+def test_opening_is_the_default(name):
     def list_arms(spec):
         return [arm for _, arm, _, _ in trace_rounds(GAUSSIAN, spec, 30)]
 
     assert sorted(list_arms(agent(name))[: len(MEANS)]) == list(range(len(MEANS)))
-    assert list_arms(agent(name, version=1)) == list_arms(agent(name, opening=False)) != list_arms(agent(name))
+    assert list_arms(agent(name, opening=False)) != list_arms(agent(name))
 
 
 @pytest.mark.slow
@@ -378,15 +378,14 @@ def test_unimodality_lowers_regret_of_structured_index(family):
     assert with_facts < 0.7 * without
 
 
-@pytest.mark.parametrize(("version", "arm"), [(1, 0), (2, 4)])
-def test_structured_index_looks_behind_a_neighbour_that_seems_worse(version, arm):
+def test_structured_index_looks_behind_a_neighbour_that_seems_worse():
     """Arm 1 is six standard errors below the leader, which rules out the arms behind it. Arm 4 was played once."""
     problem = environment("structured", of="gaussian(means=[0, 0, 0, 0, 1])", unimodal=True).build(Streams()).problem
-    player = agent("structured_index", version=version).build(problem, Streams(0, 2))
+    player = agent("structured_index").build(problem, Streams(0, 2))
     player.count.T[:] = player.information.T[:] = [40_000, 10_000, 400, 400, 1]
     player.mean.T[:] = [0.0, -0.07, -0.1, -0.1, -0.2]
 
-    assert player.act(50_000).tolist() == [arm, arm]
+    assert player.act(50_000).tolist() == [4, 4]
 
 
 @pytest.mark.slow

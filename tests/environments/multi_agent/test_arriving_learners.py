@@ -97,12 +97,11 @@ def test_agent_that_fails_beyond_the_expected_plays_gets_the_reason():
 
 
 def test_sliding_window_keeps_the_length_beyond_the_expected_plays():
+    """Each learner expects 3 plays. No window of 50 or more plays forgets any."""
     team = environment("multi_agent", of=COINS, n_learners=20, arrival="random")
-    windowed = agent("sw_ucb", window=50)
+    regrets = [play(team, agent("sw_ucb", window=window), 60)["regret"].tolist() for window in (50, 60, 2)]
 
-    told_share, told_all = (play(team.with_parameters(version=version), windowed, 60) for version in (2, 1))
-
-    assert told_share["regret"].tolist() == told_all["regret"].tolist()
+    assert regrets[0] == regrets[1] != regrets[2]
 
 
 @pytest.mark.slow

@@ -36,22 +36,7 @@ def test_consensus_on_a_ring_ignores_smaller_groups_and_says_so():
     assert (rows["messages"] == 4 * 2 * 600).all()
 
 
-@pytest.mark.parametrize("arrival", ["all", "random"])
-@pytest.mark.parametrize("own_share", [0.0, 0.3, 1.0])
-def test_only_a_common_objective_changes_the_key_of_0_9_0(arrival, own_share):
-    current, former = (
-        environment(
-            "multi_agent", of="bernoulli", per_bandit={"means": MEANS}, n_learners=4, version=version
-        ).with_parameters(arrival=arrival, own_share=own_share)
-        for version in (3, 2)
-    )
-
-    assert (current.identity == former.identity) == (current.versions == former.versions) == (own_share > 0)
-
-
-def test_release_0_9_0_and_personalised_objectives_do_not_pool():
-    former = play(CLIENTS, agent("consensus_ucb", r=4), release="0.9.0")
+def test_personalised_objectives_do_not_pool():
     personalised = play(CLIENTS.with_parameters(own_share=0.1), agent("consensus_ucb", r=4))
 
-    assert (former["messages"] == 0).all()
-    assert former["reward"].equals(personalised["reward"])
+    assert (personalised["messages"] == 0).all()

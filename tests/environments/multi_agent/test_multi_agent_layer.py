@@ -332,10 +332,8 @@ def test_change_points_belong_to_a_bandit():
     always = agent("always", arm=0)
 
     shared = simulate_final_rows(jumping, always, extras=("learners",))["regret"]
-    former = simulate_final_rows(jumping.with_parameters(version=1), always, extras=("learners",))["regret"]
 
-    assert (shared.nunique(), former.nunique()) == (6, 12)  # 3 replications of 2 bandits, or of 4 learners
-    assert make_team(LINEAR).identity == make_team(LINEAR, version=1).identity
+    assert shared.nunique() == 6  # 3 replications of 2 bandits
 
 
 def test_malicious_learners_follow_changing_means():

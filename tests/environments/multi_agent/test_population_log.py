@@ -7,9 +7,8 @@ import dataclasses
 import numpy as np
 import pytest
 
-from bandits import Bound, Experiment, Streams, agent, draw, environment, load, simulate
+from bandits import Experiment, Streams, agent, draw, environment, load, simulate
 from bandits.analysis.plots import draw_messages, draw_regret, draw_spreading, kinds_for
-from bandits.analysis.plots.theory import bound_name
 from bandits.errors import NotLogged
 from bandits.registry import lookup
 from bandits.runs import start, verify
@@ -192,12 +191,6 @@ def test_upper_bound_is_drawn_in_the_colour_of_the_agent(tmp_path):
         assert upper.get_color() == lines[cell.agent].get_color()
 
     assert not any("upper" in line.get_label() for line in draw_regret(log, column="bits").axes[0].get_lines())
-
-
-def test_former_bound_names_are_translated():
-    old = Bound("bound for arms as tips (derived)", np.array([1.0]))
-
-    assert bound_name(old, 1) == "lower bound, context unaware (asymptotic), C′ ln t"
 
 
 def test_learners_are_logged_and_drawn_by_bandit():

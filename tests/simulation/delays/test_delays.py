@@ -14,7 +14,6 @@ from bandits.cli.experiments import apply_changes
 from bandits.cli.options import Changes
 from bandits.errors import BadParameter, PlayError
 from bandits.scheduler.settings import Settings
-from bandits.simulation.cell import Cell
 from bandits.simulation.delays.agent import DelayedAgent
 from bandits.simulation.delays.schedule import Arrivals
 
@@ -314,20 +313,3 @@ def test_command_line_does_not_delay_messages_in_place_of_rewards():
 def test_invalid_delay_parameters_are_rejected(arrivals, message):
     with pytest.raises(BadParameter, match=message):
         simulate(environment("bernoulli", **COINS, **arrivals), agent("ucb1"), horizon=100, replications=2)
-
-
-@pytest.mark.parametrize(
-    ("arrivals", "former_key", "is_kept"),
-    [
-        ({}, "c30f86e1a23297bb", True),
-        ({"delay": 5}, "cf5fba88edf128b4", True),
-        ({"delay": "exponential:5"}, "cd9f3daad98be944", False),
-        ({"batch_every": 4}, "cd9788aab79bac92", False),
-    ],
-)
-def test_former_keys_are_kept_unless_rewards_arrive_together(arrivals, former_key, is_kept):
-    """Only there the random numbers changed; the keys are those of cells made before."""
-    arms = environment("bernoulli", means=[0.2, 0.8], **arrivals)
-    cell = Cell(environment=arms, agent=agent("ucb1"), seed=0, checkpoints=(10,), replications=1)
-
-    assert (cell.key == former_key) is is_kept

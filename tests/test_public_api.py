@@ -9,7 +9,7 @@ from pathlib import Path
 import make_reference
 import pytest
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[1]
 
 
 # Their whole text is hashed into the names of trained weights, so not a line of them changes.

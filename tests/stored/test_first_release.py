@@ -1,15 +1,12 @@
-"""Compatibility with version 0.1.0: saved policies, run folders, a plug-in.
+"""What release 0.1.0 stored: saved policies, run folders, a plug-in.
 
-The archives hold what that version wrote. Never write them anew: add those of later versions beside them. If an agent
-is meant to play otherwise in new runs, `CHANGED` says so, and its registration has a higher version. A saved policy
-goes on as it was: see `FORMER_DEFAULTS` in `bandits.applications.serving.knowledge`.
+If an agent is meant to play otherwise in new runs, `CHANGED` says so, and its registration has a higher version.
 """
 
 from __future__ import annotations
 
 import json
 import math
-import tarfile
 from pathlib import Path
 
 import numpy as np
@@ -17,7 +14,6 @@ import pytest
 
 from bandits import Policy, agent, environment, load, simulate
 from bandits.registry import lookup
-from bandits.simulation.cell import Cell
 
 HERE = Path(__file__).parent
 CHANGED = {"ucbvi"}
@@ -25,19 +21,6 @@ ENVIRONMENTS = {
     "collaborative": environment("collaborative", n_learners=6, n_bandits=2, n_arms=9),
     "river_swim": environment("river_swim", n_states=3, episode=5),
 }
-
-
-@pytest.fixture(scope="module")
-def unpack_archive(tmp_path_factory):
-    """Unpack an archive, and return its folder."""
-
-    def unpack(name: str) -> Path:
-        folder = tmp_path_factory.mktemp(name)
-        with tarfile.open(HERE / f"{name}.tar.xz") as packed:
-            packed.extractall(folder, filter="data")
-        return folder
-
-    return unpack
 
 
 def serve(policy: Policy, n_requests: int) -> list[int]:
@@ -118,15 +101,7 @@ def test_explicit_parameters_reproduce_the_former_glr_kl_ucb(unpack_archive):
     alarms = 3 * 2
     formulas = {"delta": 1 / math.sqrt(alarms * 1500), "exploration": math.sqrt(alarms * math.log(1500) / 1500) / 10}
     former = agent("glr_kl_ucb", restart="all", budget="code", **formulas)
-    regrets = json.loads((unpack_archive("former_versions") / "regrets.json").read_text())
+    regrets = json.loads((unpack_archive("runs_with_retired_versions") / "regrets.json").read_text())
     expected = regrets[f"glr_kl_ucb(restart=all, changes=2) on {world.label}"]
 
     assert simulate(world, former, horizon=1500, replications=4, seed=0).summary().regret[0] == pytest.approx(expected)
-
-
-def test_new_version_of_an_inner_layer_keeps_the_keys_that_it_does_not_affect():
-    graph = environment("graph_feedback", of=environment("bernoulli", means=[0.2, 0.5, 0.7]), graph="cycle")
-    team = environment("multi_agent", of=graph, n_learners=2)
-
-    assert Cell(team, agent("ucb1"), 0, (5,), 2).key == "cfbd329e77712183"  # as in release 0.7.0
-    assert Cell(team, agent("gossip", learner=agent("exp3_set")), 0, (5,), 2).key == "c8362ec0e6663a00"

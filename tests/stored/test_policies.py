@@ -1,0 +1,115 @@
+"""Saved policies of retired versions go on with what they have learnt, and loading is strict."""
+
+import numpy as np
+import pytest
+
+from bandits import Policy, agent, environment
+from bandits.applications.serving.file import read_policy_file, write_policy_file
+from bandits.errors import PolicyFileError
+
+# For each file, an array that has learnt, and one that its version lacked
+RETIRED = {
+    "linucb_auto-1": ("models/moment", "stakes"),
+    "linucb_auto-3": ("models/moment", "payouts"),
+    "linucb_auto-4": ("models/moment", "payouts"),
+    "hashed_ucb-1": ("tally", "pulls"),
+    "hashed_ucb-2": ("weights/values", "payouts"),
+    "information_index-1": ("information", "concentration"),
+    "horizon_index-1": ("information", "squares"),
+    "neural_ucb_auto-1": ("trained/network/0", "trained/count"),
+}
+
+
+@pytest.fixture
+def folder(unpack_archive):
+    return unpack_archive("policies_of_retired_versions")
+
+
+def read_state(policy, path):
+    policy.save(path)
+    return {name.removeprefix("agent/"): array for name, array in read_policy_file(path)[1].items()}
+
+
+def serve(policy, n_requests):
+    context = policy.problem.context
+    for t in range(n_requests):
+        request = None
+        if context and context.max_nonzeros:
+            request = {t % 3: 1.0, 7: 0.5}
+        elif context:
+            request = np.cos(t + np.arange(context.n_features))
+            request = np.outer(request, np.arange(policy.problem.n_arms) / 9) if context.per_arm else request
+        t, arm = policy.act(request)
+
+        observations = None
+        if policy.problem.observation_sd is not None:
+            observations = np.where(np.isfinite(policy.problem.observation_sd[arm]), float(t % 2), np.nan)
+        policy.update(t, float(t % 2), observations)
+
+
+@pytest.mark.parametrize("name", RETIRED)
+def test_policy_keeps_its_statistics_and_goes_on_learning(folder, name):
+    learnt, added = RETIRED[name]
+    agent_name, version = name.split("-")
+    with pytest.warns(UserWarning, match=f"has learnt with version {version} of {agent_name}") as caught:
+        policy = Policy.load(folder / f"{name}.npz")
+    assert len(caught) == 1
+
+    arrived = read_state(policy, folder / "again.npz")
+    policy = Policy.load(folder / "again.npz")  # without a warning
+    serve(policy, 40)
+    later = read_state(policy, folder / "again.npz")
+
+    assert np.array_equal(arrived[learnt], read_policy_file(folder / f"{name}.npz")[1][f"agent/{learnt}"])
+    assert not np.array_equal(arrived[learnt], later[learnt])
+    assert not np.array_equal(arrived[added], later[added]) or added == "stakes"  # clicks have no stakes
+    assert later[added].shape == arrived[added].shape
+
+
+@pytest.mark.filterwarnings("ignore:the policy has learnt")
+def test_added_statistics_follow_from_the_saved_ones(folder):
+    state = read_state(Policy.load(folder / "information_index-1.npz"), folder / "again.npz")
+    assert state["concentration"] * state["count"] == pytest.approx(state["count"] > 0)
+
+    state = read_state(Policy.load(folder / "horizon_index-1.npz"), folder / "again.npz")
+    assert state["squares"] == pytest.approx(state["information"] * state["mean"] * (1 - state["mean"]))
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:the policy has learnt")
+def test_experts_of_the_discarded_replication_are_dropped(folder):
+    state = read_state(Policy.load(folder / "stacked_ucb-1.npz"), folder / "again.npz")
+
+    assert {name.split("/")[1] for name in state if name.startswith("experts/")} == {"0"}
+
+
+@pytest.mark.parametrize(
+    ("change", "path"),
+    [
+        (lambda arrays: arrays.update({"agent/pulls": arrays["agent/pulls"][:2]}), "pulls"),
+        (lambda arrays: arrays.update({"agent/pulls": arrays["agent/pulls"][:, 0]}), "pulls"),
+        (lambda arrays: arrays.update({"agent/unknown": np.ones(3)}), "unknown"),
+        (lambda arrays: arrays.pop("agent/mean"), "mean"),
+    ],
+)
+def test_array_with_another_name_or_shape_is_refused(tmp_path, change, path):
+    file = tmp_path / "policy.npz"
+    Policy(agent("ucb1"), environment("bernoulli", means=[0.2, 0.5, 0.7])).save(file)
+    metadata, arrays = read_policy_file(file)
+    change(arrays)
+    write_policy_file(file, metadata, arrays)
+
+    with pytest.raises(PolicyFileError, match=f"has a different '{path}'"):
+        Policy.load(file)
+
+
+def test_changed_algorithm_of_a_nested_agent_is_named(tmp_path):
+    file = tmp_path / "policy.npz"
+    graph = environment("gaussian_side_observations", means=[0.2, 0.5, 0.7], graph="cycle")
+    Policy(agent("each_observation", learner=agent("thompson_gaussian", version=2)), graph).save(file)
+    metadata, arrays = read_policy_file(file)
+    metadata["agent"]["parameters"]["learner"]["parameters"]["version"] = metadata["versions"]["thompson_gaussian"] = 1
+    write_policy_file(file, metadata, arrays)
+
+    with pytest.warns(UserWarning, match="version 1 of thompson_gaussian, and goes on with version 2"):
+        Policy.load(file)
