@@ -5,11 +5,13 @@ A new parameter belongs in ``later_parameters``. After you add a class or raise 
 """
 
 import json
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from bandits import agent, environment, trial
+from bandits.errors import BadParameter
 from bandits.registry import entries
 from bandits.simulation.specs import compute_key
 
@@ -18,11 +20,12 @@ DECLARE = {"agent": agent, "environment": environment, "trial": trial}
 
 
 def compute_keys(kind):
-    """Return the key of each class with the parameters of its first example. A class without one may need data."""
+    """Return the key of each class with the parameters of its first example. A class that needs a file has none."""
     keys = {}
     for entry in (entry for entry in entries(kind) if entry.built_in):
         spec = DECLARE[kind](entry.name, **next(iter(getattr(entry.target, "examples", ())), {}))
-        keys[entry.name] = compute_key({"identity": spec.identity, "versions": spec.versions})
+        with suppress(BadParameter):
+            keys[entry.name] = compute_key({"identity": spec.identity, "versions": spec.versions})
     return dict(sorted(keys.items()))
 
 

@@ -47,6 +47,7 @@ def serve(policy, n_requests):
         policy.update(t, float(t % 2), observations)
 
 
+@pytest.mark.filterwarnings("ignore:context is not on the scale")
 @pytest.mark.parametrize("name", RETIRED)
 def test_policy_keeps_its_statistics_and_goes_on_learning(folder, name):
     learnt, added = RETIRED[name]
@@ -69,7 +70,7 @@ def test_policy_keeps_its_statistics_and_goes_on_learning(folder, name):
 @pytest.mark.filterwarnings("ignore:the policy has learnt")
 def test_added_statistics_follow_from_the_saved_ones(folder):
     state = read_state(Policy.load(folder / "information_index-1.npz"), folder / "again.npz")
-    assert state["concentration"] * state["count"] == pytest.approx(state["count"] > 0)
+    assert state["concentration"] * state["count"] == pytest.approx(np.sign(state["count"]))
 
     state = read_state(Policy.load(folder / "horizon_index-1.npz"), folder / "again.npz")
     assert state["squares"] == pytest.approx(state["information"] * state["mean"] * (1 - state["mean"]))

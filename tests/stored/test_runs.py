@@ -1,13 +1,12 @@
 """Run folders of format 1 open whole, and those of 0.19.0 go on under their keys."""
 
 import json
-import runpy
 from pathlib import Path
 
 import pyarrow.parquet as pq
 import pytest
 
-from bandits import load, run
+from bandits import load, load_plugin, run
 from bandits.errors import RunFolderError
 from bandits.io.migrations.runs import FORMAT, migrate_record
 from bandits.io.store.run_folder import RunFolder
@@ -28,7 +27,7 @@ def _among_stored_runs(unpack_archive, monkeypatch):
 
 @pytest.fixture
 def study():
-    return runpy.run_path("study.py", run_name="study")["STUDY"]
+    return load_plugin("study.py").STUDY
 
 
 def list_keys(place):
@@ -60,7 +59,11 @@ def test_later_update_finds_the_kept_keys_but_no_other_declaration(study):
     run(study.replace(replications=3), STORED, settings=SERIAL)
     assert list_keys(STORED) == kept
 
-    run(study.replace(shuffle_arms=True, environments=study.environments[:2]), STORED, settings=SERIAL)
+    run(
+        study.replace(shuffle_arms=True, environments=study.environments[:2], agents=study.agents[:2]),
+        STORED,
+        settings=SERIAL,
+    )
     assert set(list_keys(STORED).values()).isdisjoint(kept.values())
 
 
@@ -114,7 +117,7 @@ def test_bounds_get_their_status_and_their_present_names():
 
 
 def test_text_in_place_of_a_value_is_named(bandits):
-    assert "greedy was the text 'False'" in " ".join(bandits("show", "flags-0.18.0").err.split())
+    assert "greedy was the text 'False'" in " ".join(bandits("show", "flags-0.18.0").out.split())
 
 
 def test_stored_warning_is_no_advice():
