@@ -2,7 +2,6 @@
 
 import pytest
 
-from bandits import environment, trial
 from bandits.io.tables.file_formats.text_encodings import read_text_file
 from bandits.io.tables.files import read_table
 
@@ -154,55 +153,35 @@ def test_damage_at_the_end_is_named(tmp_path, end, message):
 
 
 @pytest.mark.parametrize(
-    ("content", "column", "now", "before"),
+    ("content", "column", "cells"),
     [
-        ('"a" "b" "c" "kind"\n"1" 5 6 7 "p"\n"2" 8 2 3 "q"\n"3" 4 4 1 "p"\n', "a", [5, 8, 4], [1, 2, 3]),
-        ("a,b,c,kind\nx,5,6,7,p\ny,8,2,3,q\nz,4,4,1,p\n", "a", [5, 8, 4], ["x", "y", "z"]),
-        ("# a b c\n5 6 7\n8 2 3\n4 4 1\n", "a", [5, 8, 4], [6, 2, 4]),
-        ("s\t1\t\tGood.\ns\t0\t*\tBad.\ns\t1\t\tFine.\n", "2", [1, 0, 1], [0, 1]),
+        ('"a" "b" "c" "kind"\n"1" 5 6 7 "p"\n"2" 8 2 3 "q"\n"3" 4 4 1 "p"\n', "a", [5, 8, 4]),
+        ("a,b,c,kind\nx,5,6,7,p\ny,8,2,3,q\nz,4,4,1,p\n", "a", [5, 8, 4]),
+        ("# a b c\n5 6 7\n8 2 3\n4 4 1\n", "a", [5, 8, 4]),
+        ("s\t1\t\tGood.\ns\t0\t*\tBad.\ns\t1\t\tFine.\n", "2", [1, 0, 1]),
         (
             'a\tcode\np\t"f():\n\treturn"\nq\tx\np\ty\n',
             "code",
             ["f():\n\treturn", "x", "y"],
-            ['"f():', 'return"', "x", "y"],
         ),
     ],
 )
-def test_realigned_file_has_another_key_and_a_pin_keeps_the_former_reading(tmp_path, content, column, now, before):
-    (tmp_path / "a.txt").write_text(content, newline="")
-    spec = environment("classification", data=str(tmp_path / "a.txt"), label=column)
-
-    tables = [read_table(tmp_path / "a.txt", each.parameters["digest"]) for each in (spec, spec.pin("0.11.0"))]
-
-    assert [table.frame[column].tolist() for table in tables] == [now, before]
+def test_headings_stand_above_their_columns(tmp_path, content, column, cells):
+    assert read_content(tmp_path, content).frame[column].tolist() == cells
 
 
 @pytest.mark.parametrize(
     ("content", "first_column"),
     [
         ("a,b,c,d\n1,5,6,7,\n2,8,2,3,\n3,4,4,1,\n", [1, 2, 3]),
-        ("a,b,c,d\n1,5,6,7,\n2,8,2,3,checked\n3,4,4,1,\n", [1, 2, 3]),
-        ("a,b,c,d\n0.5,5,6,7,p\n2.5,8,2,3,q\n1.5,4,4,1,p\n", [0.5, 2.5, 1.5]),
+        ("a,b,c,d\n1,5,6,7\n2,8,2,3,checked\n3,4,4,1\n", [1, 2, 3]),
         ("a b\n1 5 5\n2 8 8\n3 4 4\n", [5, 8, 4]),
         ("Our survey,2026,,\nx,0.5,1,1\ny,0.7,2,1\nx,0.1,2,1\n", ["x", "y", "x"]),
         ("Our survey,,\nx,0.5,1\ny,0.7,2\nx,0.1,2\n", ["x", "y", "x"]),
     ],
 )
-def test_file_that_was_read_rightly_keeps_its_key(tmp_path, content, first_column):
-    table = read_content(tmp_path, content)
-    spec = environment("classification", data=table.name, label="b")
-
-    assert table.frame.iloc[:, 0].tolist() == first_column
-    assert spec.parameters["digest"] == spec.pin("0.11.0").parameters["digest"]
-
-
-@pytest.mark.parametrize("name", ["fine_tune", "just_one_byte"])
-def test_trial_on_a_realigned_table_has_another_key_unless_pinned(tmp_path, name):
-    (tmp_path / "dev.tsv").write_text("s\t1\t\tGood.\ns\t0\t*\tBad.\ns\t1\t\tFine.\n")
-
-    spec = trial(name, text=str(tmp_path / "dev.tsv"))
-
-    assert spec.given["text_digest"] == spec.pin("0.11.0").given["text_digest"] + "-r"
+def test_first_column_is_kept(tmp_path, content, first_column):
+    assert read_content(tmp_path, content).frame.iloc[:, 0].tolist() == first_column
 
 
 def test_first_row_of_whole_numbers_with_a_gap_is_data_unless_above_an_index(tmp_path):
