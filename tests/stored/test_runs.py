@@ -83,9 +83,9 @@ def test_resume_adds_replications_except_to_a_misread_cell(study, bandits):
 def test_no_new_cell_is_pooled_with_one_of_another_reading_or_binding(study):
     run(study.replace(seed=1), "new", settings=SERIAL)
 
-    pooled = {(cell.environment_name, cell.agent_name) for cell in load([STORED, "new"]).cells if cell.pooled}
+    pooled = {(cell.environment_name, cell.agent_name) for cell in load([STORED, "new"]).cells if "+" in cell.seed}
 
-    assert pooled <= {("bernoulli", "ucb1"), ("collaborative", "isolated_ucb")}
+    assert pooled == {("bernoulli", "ucb1"), ("collaborative", "isolated_ucb")}
     with pytest.raises(RunFolderError, match=r"different versions|differ"):
         merge([STORED, "new"], "merged")
 
