@@ -1,10 +1,21 @@
 """Labels of nested environments in titles, and labels with letters that LaTeX lacks."""
 
+import random
+
 import pytest
 
-from bandits import agent, environment, simulate
+from bandits import agent, environment, search, simulate
 from bandits.cli.export import as_latex
-from bandits.text.labels import shorten_labels, shorten_paths
+from bandits.text.label_reader import parse_label
+from bandits.text.labels import (
+    drop_settings,
+    list_settings,
+    make_text,
+    round_labels,
+    shorten_labels,
+    shorten_paths,
+    wrap_label,
+)
 from bandits.text.markdown import markdown_text
 
 
@@ -30,7 +41,7 @@ def test_path_stays_if_two_layers_share_a_name():
 def test_caption_writes_shared_nested_parameters_as_calls():
     labels = [f"team(of=graph(of=shop(n_arms=4, jitter={jitter})), n=3)" for jitter in (1, 2)]
 
-    short, shared = shorten_labels(labels)
+    short, shared = shorten_labels(list(map(parse_label, labels)))
 
     assert short == ["of.of.jitter=1", "of.of.jitter=2"]
     assert shared == ["All are team(of=graph(of=shop(n_arms=4)), n=3)."]
@@ -49,3 +60,56 @@ def test_formula_in_markdown_is_text_unless_math_is_asked_for():
     assert markdown_text(r"$\epsilon$-greedy*") == r"\$\\epsilon\$-greedy\*"
     assert markdown_text(r"$\epsilon_{t}$-greedy* for $5", math=True) == r"$\epsilon_{t}$-greedy\* for \$5"
     assert markdown_text(r"$|S|$", math=True) == r"$\vert{}S\vert{}$"
+
+
+TEXTS = ["a cat, oil painting", "smile :) a,b", "sd=0.123456789, of.n=2", "it's {odd", "two\nlines, (one"]
+
+
+class Shop:
+    n_arms = 2
+
+    def __init__(self, *, prompt, shift=0):
+        pass
+
+    def step(self, arm):
+        return float(arm), 1.0 - arm
+
+
+@pytest.mark.parametrize("text", TEXTS)
+@pytest.mark.parametrize("title", [None, "Shop (new)"])
+def test_text_of_a_plain_class_stays_whole_in_tables_and_selections(text, title):
+    shop = environment(Shop, prompt="").named(title) if title else environment(Shop, prompt="")
+    shops = [shop.with_parameters(prompt=f"{text} {k}", shift=1) for k in (1, 2)]
+
+    log = simulate(shops, "uniform", horizon=5, replications=2)
+
+    assert log.table().columns == [f"prompt={text} 1", f"prompt={text} 2"]
+    assert f"All are {title or 'shop'}(shift=1)." in log.table().caption
+    assert [cell.environment for cell in log.select(environments=[f"prompt={text} 2"]).cells] == [shops[1].label]
+
+
+def test_prompts_of_a_search_stay_whole_and_apart(bandits, tmp_path):
+    long = [f"{'x' * 60} {animal} {'y' * 60}" for animal in ("cat", "dog")]
+    search(lambda prompt: len(prompt), {"prompt": TEXTS[:3] + long}, tries=5, by="random_search", out=tmp_path)
+
+    shown = bandits("show", tmp_path, "--column", "value").out
+
+    assert all(text in shown for text in (*TEXTS[:3], "cat", "dog"))
+
+
+def test_text_is_neither_rounded_nor_searched_for_settings():
+    label = parse_label("f(text=c=0.123456789, d=1, c=0.123456789, d=1)", [make_text("c=0.123456789, d=1")])
+
+    assert round_labels([label])[label] == "f(text=c=0.123456789, d=1, c=0.123, d=1)"
+    assert drop_settings(label, ["d"]) == "f(text=c=0.123456789, d=1, c=0.123456789)"
+    assert [path for path, _ in list_settings(label)] == ["text", "c", "d"]
+
+
+def test_any_text_prints_as_it_was_read():
+    pieces = ["a", "b.c", "=", ", ", ",", "(", ")", "{", "}", "[", "]", "'k'", ": ", "'", " ", "0.5", "\n"]
+    rng = random.Random(0)
+    for _ in range(5000):
+        text = "".join(rng.choices(pieces, k=rng.randrange(12)))
+
+        assert parse_label(text, [make_text("a, a")]) == text
+        assert wrap_label(text, 1000) == text.removesuffix(" ")

@@ -1,15 +1,23 @@
-"""Marking of the users' titles in stored labels, so that tables and figures show each title as it was typed."""
+"""The records of stored labels, read once as a log opens. The users' titles and texts stay as they were typed."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+import json
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from ...io.store.run_record import RunRecord
-from ...simulation.declaring.values import format_parameters
-from ...text.labels import get_parts, get_title, make_label, protect_titles, split
-from .cells import CellInfo, list_class_aliases
+from ...simulation.declaring.values import format_for_label, format_parameters
+from ...text.label_reader import list_texts, parse_label
+from ...text.labels import (
+    get_title,
+    list_settings,
+    make_text,
+    make_title,
+    replace_title,
+)
+from .cells import CellInfo, flatten_nested, list_class_aliases
 from .swept_defaults import list_nested_specs
 
 StoredSpec = Mapping[str, Any]  # an environment, agent or trial, as in run.json
@@ -19,25 +27,27 @@ def collect_titles(records: Collection[RunRecord]) -> set[str]:
     """Return the typed titles of runs. "UCB(c=2)" is left out if it continues what an older run shows as a sweep."""
     typed = {title for record in records for title in record.titles}
     specs = (spec for record in records for spec in (*record.environments, *record.agents, *record.trials))
-    parts = (get_parts(read_title(spec, typed)) for spec in specs if spec.get("title"))
-    sweeps = tuple({f"{title}(" for title, values, _ in parts if values and title not in typed})
+    labels = (read_title(spec, typed) for spec in specs if spec.get("title"))
+    swept = {get_title(label) for label in labels if list_settings(label)}
+    sweeps = tuple(f"{title}(" for title in swept - typed)
     return {title for title in typed if not title.startswith(sweeps)}
 
 
 def mark_titles(cells: Sequence[CellInfo], specs: Sequence[StoredSpec], typed: Collection[str]) -> list[CellInfo]:
-    """Mark the titles in the labels of one run. ``typed`` comes from `collect_titles`."""
-    titled = {spec["title"]: read_title(spec, typed) for spec in specs if spec.get("title")}
-    inner_specs = (inner for spec in specs for inner in list_nested_specs(spec["parameters"].values()))
-    inner_titles = {get_title(read_title(spec, typed)) for spec in inner_specs if spec.get("title")}
+    """Give the labels of one run their records. ``typed`` comes from `collect_titles`."""
+    labels = {spec["title"]: read_title(spec, typed) for spec in specs if spec.get("title")}
+    inner_titles = _list_inner_titles(specs, typed)
 
-    def mark(label: str) -> str:
-        return protect_titles(titled.get(label, label), inner_titles, after="=")
+    def read(cell: CellInfo, kind: str) -> str:
+        if (text := getattr(cell, kind)) not in labels:
+            labels[text] = read_label(text, cell.settings_of(kind), inner_titles)
+        return labels[text]
 
-    return [replace(cell, agent=mark(cell.agent), environment=mark(cell.environment)) for cell in cells]
+    return [replace(cell, agent=read(cell, "agent"), environment=read(cell, "environment")) for cell in cells]
 
 
 def read_trial_titles(record: RunRecord, typed: Collection[str]) -> dict[str, str]:
-    """Return the marked label of each titled trial, by its text. A method's name or ``+lora(r=2)`` is no title."""
+    """Return the label of each titled trial, by its text. A method's name or ``+lora(r=2)`` is no title."""
     added = tuple(
         f"{call['method']}({format_parameters({name: value for name, value in call.items() if name != 'method'})})"
         for call in record.added_methods
@@ -61,14 +71,37 @@ def read_title(spec: StoredSpec, typed: Collection[str]) -> str:
     starts = [k for k, letter in enumerate(text) if k and letter == "(" and text.endswith(")")][::-1]
     for start in (len(text), *starts):
         if text[:start] in typed:
-            return make_label(text[:start], text[start:])
+            return _join_title(spec, typed, start)
 
     known = {*spec["parameters"], *spec.get("defaults", ()), *list_class_aliases("environment", spec["name"])}
     for start in starts:
         brackets = text[start:]
         if brackets.count("(") == brackets.count(")"):
-            settings = [setting.partition("=") for setting in split(brackets[1:-1])]
-            if text[start - 1] != " " and all(value and path.split(".")[0] in known for path, _, value in settings):
-                return make_label(text[:start], brackets)
+            label = _join_title(spec, typed, start)
+            settings = list_settings(label)
+            if (
+                text[start - 1] != " "
+                and settings
+                and all(value and path.split(".")[0] in known for path, value in settings)
+            ):
+                return label
             break
-    return make_label(text)
+    return make_title(text)
+
+
+def read_label(text: str, parameters: Mapping[str, Any], titles: Iterable[str] = ()) -> str:
+    """Return the record of a stored label without a title, given its parameters and the titles of nested ones."""
+    texts = {form for value in list_texts(parameters) for form in (value, format_for_label(value), json.dumps(value))}
+    return parse_label(text, [*map(make_text, texts), *titles])
+
+
+def _join_title(spec: StoredSpec, typed: Collection[str], end: int) -> str:
+    """Return the record of a stored title whose typed part ends at a position. The rest has the values of sweeps."""
+    title, brackets = spec["title"][:end], spec["title"][end:]
+    values = read_label(f"_{brackets}", flatten_nested(spec["parameters"]), _list_inner_titles([spec], typed))
+    return replace_title(values, title) if list_settings(values) else make_title(spec["title"])
+
+
+def _list_inner_titles(specs: Sequence[StoredSpec], typed: Collection[str]) -> set[str]:
+    inner_specs = (inner for spec in specs for inner in list_nested_specs(spec["parameters"].values()))
+    return {get_title(read_title(spec, typed)) for spec in inner_specs if spec.get("title")}

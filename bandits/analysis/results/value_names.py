@@ -9,7 +9,16 @@ from dataclasses import replace
 from typing import Any
 
 from ...simulation.declaring.values import format_for_label
-from ...text.labels import as_call, format_matrices, has_titles, join_labels, make_label, number_namesakes, round_labels
+from ...text.labels import (
+    as_call,
+    format_matrices,
+    has_titles,
+    make_setting,
+    make_text,
+    make_title,
+    number_namesakes,
+    round_labels,
+)
 from .cells import KINDS, CellInfo, flatten_nested, is_matrix
 from .grouping import group_by
 from .swept_defaults import list_nested_specs
@@ -67,9 +76,10 @@ def _name_spec(spec: StoredSpec, typed: Collection[str]) -> str:
     if spec.get("title"):
         return read_title(spec, typed)
     texts = {name: format_for_label(value) for name, value in spec["parameters"].items()}
-    texts |= {path: make_label(file) for path, file in _list_files(spec) if path in texts}
+    texts |= {name: make_text(texts[name]) for name, value in spec["parameters"].items() if isinstance(value, str)}
+    texts |= {path: make_title(file) for path, file in _list_files(spec) if path in texts}
     texts |= {name: _name_spec(inner, typed) for name, inner in _list_inner_specs(spec)}
-    return as_call(spec["name"], [join_labels(name, "=", text) for name, text in texts.items()])
+    return as_call(spec["name"], [make_setting(name, text) for name, text in texts.items()])
 
 
 def _find_graph_files(cells: Sequence[CellInfo], specs: Sequence[StoredSpec]) -> dict[str, dict[str, str]]:

@@ -8,6 +8,7 @@ import pytest
 from bandits.cli.tables import print_metrics
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import entries
+from bandits.text.label_reader import parse_label
 from bandits.text.labels import format_values, round_labels, shorten_labels, split, wrap_label
 
 EXPERIMENTS = [
@@ -18,18 +19,22 @@ EXPERIMENTS = [
 FULL_AND_SMOKE = [experiment for full in EXPERIMENTS for experiment in (full, full.smoked())]
 
 
+def shorten(labels):
+    return shorten_labels(list(map(parse_label, labels)))
+
+
 def test_shared_parameters_move_from_labels_to_a_note():
     labels = ["a(k=1, n=2, options={'gamma': 0.1, 'loss': 'sq'})", "a(k=1, n=3, options={})", "a(k=1, n=3, m=[1, 2])"]
     short = ["n=2, gamma=0.1, loss=sq", "n=3", "n=3, m=[1, 2]"]
 
-    assert shorten_labels(labels) == (short, ["All are a(k=1)."])
+    assert shorten(labels) == (short, ["All are a(k=1)."])
 
 
 def test_different_trial_names_stay_in_labels():
     labels = ["a(k=1, n=2)", "a(k=1, n=3)", "b(k=1)", "b(n=2)", "c"]
     short = ["a(n=2)", "a(n=3)", "b(k=1)", "b(n=2)", "c"]
 
-    assert shorten_labels(labels) == (short, ["All of a: k=1."])
+    assert shorten(labels) == (short, ["All of a: k=1."])
 
 
 @pytest.mark.parametrize(
@@ -43,7 +48,7 @@ def test_different_trial_names_stay_in_labels():
     ],
 )
 def test_shortening_handles_single_titled_and_empty_labels(labels, short, shared):
-    assert shorten_labels(labels) == (short, shared)
+    assert shorten(labels) == (short, shared)
 
 
 def test_label_wraps_only_between_parameters():
@@ -80,7 +85,7 @@ def test_tables_of_every_experiment_fit_and_tell_trials_apart(experiment, capsys
     assert max(map(len, table)) <= 120
     assert "replications 600" in table[0]
 
-    short, _ = shorten_labels(labels)
+    short, _ = shorten(labels)
     assert len(set(short)) == len(labels)
     assert len(table) <= 5 + 3 * len(labels), "no label takes more than three lines"
 
@@ -123,4 +128,4 @@ def test_only_the_values_in_a_label_are_rounded():
 
 
 def test_title_with_two_pairs_of_brackets_is_shortened_whole():
-    assert shorten_labels(["lora(steps=4)", "lora(r=2)(steps=4)"]) == (["lora", "r=2"], ["All are lora(steps=4)."])
+    assert shorten(["lora(steps=4)", "lora(r=2)(steps=4)"]) == (["lora", "r=2"], ["All are lora(steps=4)."])

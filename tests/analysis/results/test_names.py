@@ -6,13 +6,11 @@ import dataclasses
 import json
 import pickle
 import re
-from unittest.mock import Mock
 
 import pandas as pd
 import pytest
 
 from bandits import Experiment, agent, environment, load, load_plugin, register_agent, run, simulate
-from bandits.analysis.results import families
 from bandits.analysis.results.cells import by_environment, flatten_nested
 from bandits.analysis.results.tables import pivot_tables
 from bandits.analysis.results.titles import read_title
@@ -20,7 +18,7 @@ from bandits.cli import main
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume
 from bandits.scheduler import Settings
-from bandits.text.labels import get_parts, protect_titles
+from bandits.text.labels import get_title
 
 COINS = environment("bernoulli", means=[0.0, 1.0])
 TEAM = environment("collaborative", n_learners=4, n_bandits=1, n_arms=8)
@@ -173,7 +171,8 @@ def test_folder_tells_a_typed_title_from_a_sweep_also_after_resuming(tmp_path):
 )
 def test_title_of_an_older_run_ends_before_brackets_with_parameters(title, sweep):
     stored = {"name": "gaussian", "parameters": {"sd": 1}, "title": title + sweep}
-    assert get_parts(read_title(stored, typed=())) == (title, sweep, "")
+    label = read_title(stored, typed=())
+    assert (label, get_title(label)) == (title + sweep, title)
 
 
 def test_tables_name_network_files_and_frames_keep_the_numbers(tmp_path):
@@ -265,7 +264,6 @@ def test_results_hold_plain_text():
     texts = [*log.agent_labels, *table.columns, *(text for key in table.rows for text in key)]
     texts += [text for item in (*log.cells, *log.comparisons()) for text in (item.agent, item.environment)]
     texts += by_environment(log.cells)
-    texts += [text for point in families.families(log.cells, "c").points for text in (point.panel, point.curve)]
     with pd.option_context("future.infer_string", False):
         for frame in (log.summary(), log.to_pandas(), log.parameters(), log.compare(), log.best(), log.pivot("c")):
             texts += [value for value in frame.reset_index().to_numpy().ravel() if isinstance(value, str)]
@@ -275,14 +273,6 @@ def test_results_hold_plain_text():
 class WithOption(Waiting):
     def __init__(self, n_arms, *, option=None):
         super().__init__(n_arms)
-
-
-def test_families_hold_the_matrices_of_a_sweep():
-    schedules = [[[0, 1], [start, 0.5]] for start in (20, 3)]
-    log = play(COINS, [agent(WithOption, option=schedule) for schedule in schedules])
-    sweep = families.families(log.cells, "option")
-    assert sweep.values == [point.value for point in sweep.points] == schedules
-    assert sweep.points[0].facts is log.cells[0]
 
 
 @pytest.mark.parametrize(
@@ -320,13 +310,6 @@ def test_label_that_renames_nothing_gets_a_warning():
         assert log.relabel({"waiting": "Ours"}).agent_labels == log.agent_labels
     labels = {"waiting": "Ours", "W (c=1)": "A", "W (c=3)": "B"}
     assert log.relabel(labels).relabel(labels).agent_labels == ["A", "B"]
-
-
-def test_titles_of_other_instances_cost_no_pattern(monkeypatch):
-    monkeypatch.setattr("bandits.text.labels.re", spy := Mock(wraps=re))
-    label = protect_titles("layer(of=I (7), n=2)", [f"I ({k})" for k in range(1000)], after="=")
-    assert "I (7)" in label and "I (7)" not in get_parts(label)[1]
-    assert spy.compile.call_count == 1
 
 
 def test_caption_lists_no_titles_of_a_grid():

@@ -13,7 +13,10 @@ from ....feedback_graph import FeedbackGraph
 from ....numerics.arrays import BoolArray, FloatArray, IntArray
 from ....numerics.streams import Streams
 from ....simulation.specs import Spec
-from ....text.labels import join_labels, make_label
+from ....text.labels import (
+    make_title,
+    name_pair,
+)
 from ....text.numbers import number
 from ....text.wording import count, shorten_text
 from ...results.cells import CellInfo, group_by_environment
@@ -111,9 +114,9 @@ def draw_graph(
                 colour = "0.25"
             else:
                 colour = bar_style(selection.colour_order.index(label))["facecolor"]
-            title = make_label(label, f": {number(values.sum(), 3)} plays")
+            title = make_title(f"{label}: {number(values.sum(), 3)} plays")
             if several_environments:
-                title = join_labels(title, " on ", environment)
+                title = name_pair(title, environment)
             panels[title] = drawing, values[drawing.arms], max_plays, colour
     if not panels:
         raise NotLogged(f"there is no feedback graph with an allocation to draw: {format_omissions(missing)}")

@@ -12,7 +12,10 @@ from typing import cast
 import numpy as np
 
 from ....errors import NotLogged
-from ....text.labels import split
+from ....text.labels import (
+    list_settings,
+    make_setting,
+)
 from ....text.wording import join_first_names, join_names
 from ...statistics.comparison import Sample, compare_samples
 from ..cells import CellInfo
@@ -100,9 +103,9 @@ def _view_tasks(log: TrialRecords, column: str | None, at: int | None) -> Metric
 def _name_task(variant: Variant) -> str:
     """Return a heading such as "CoLA" or "CoLA, length=64": only a number needs the name of its parameter."""
     words = []
-    for setting in split(variant.task):
-        name, _, value = setting.partition("=")
-        words.append(value if isinstance(variant.first.parameters.get(name), str | list) else setting)
+    for name, value in list_settings(variant.task):
+        is_word = isinstance(variant.first.parameters.get(name), str | list)
+        words.append(value if is_word else make_setting(name, value))
     return ", ".join(words)
 
 
