@@ -25,7 +25,7 @@ def build_reward_error(problem: Problem, needs: str, remedy: str = "") -> Unsupp
 
 
 def warn_of_unknown_scale(problem: Problem, agent: object, remedy: str = "pass scale=") -> None:
-    """Warn if the problem gives no scale, so that the agent assumes the scale 1, as released versions did."""
+    """Warn if the problem gives no scale, so that the agent assumes the scale 1."""
     if problem.noise_sd is None and problem.reward_range is None and not agent_gets_notes.get():
         warnings.warn(
             f"{type(agent).__name__} assumes that rewards have the scale 1, got {_describe_rewards(problem)}, and "

@@ -169,7 +169,7 @@ class _Prompted(_Flow):
     Each image is its own reference, which is dropped for a fraction of the images, as in the training of Stable Cascade
     (`get_conditions` in the authors' train/base.py, which drops nine in ten).
 
-    The cache key leaves out the modules `prompted`, `together` and `data`, because adding them would rename released
+    The cache key leaves out the modules `prompted`, `together` and `data`, because adding them would rename stored
     weights. If you change how those modules train this model, pass them as ``uses`` where the recipe is constructed.
     """
 
