@@ -1,4 +1,4 @@
-"""Ids of 64 bits: a test warns if they merge, and has the result of short ids otherwise."""
+"""Ids of 64 bits: a test has the result of short ids, or warns if the ids came as rounded floats."""
 
 import json
 
@@ -61,18 +61,9 @@ def count_visitors(data):
     return [variant.visitors for variant in abtest(data).variants]
 
 
-@pytest.mark.parametrize("form", FORMS)
-def test_ids_that_merge_are_named(store, form):
-    with pytest.warns(UserWarning, match=f"'user_id'.* ids {FIRST} and {FIRST + 1} count as one") as caught:
-        verdict = abtest(store(make_table(lambda user: FIRST + user), form))
-
-    assert len(caught) == 1
-    assert f"{FIRST} and {FIRST + 1} count as one" in verdict.warnings[0]
-
-
 @pytest.mark.parametrize("form", [*FORMS, "csv", "two files"])
-@pytest.mark.parametrize("name_user", [lambda k: str(FIRST + k), lambda k: FIRST + k * 10**9], ids=["texts", "apart"])
-def test_ids_that_stay_distinct_give_no_warning(store, form, name_user):
+@pytest.mark.parametrize("name_user", [lambda k: str(FIRST + k), lambda k: FIRST + k], ids=["texts", "numbers"])
+def test_long_ids_beside_gaps_stay_distinct(store, form, name_user):
     verdict = abtest(store(make_table(name_user), form))
 
     assert (verdict.design["unit"], verdict.winner, verdict.warnings) == ("user_id", None, ())

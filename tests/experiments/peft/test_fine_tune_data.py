@@ -194,7 +194,11 @@ def test_unclear_data_are_refused(read, files, message):
 @pytest.mark.parametrize(
     ("files", "message"),
     [
-        ({"a.csv": label(range(9)) + label(range(9, 12), label="Yes")}, "'Yes' and 'yes' count as two"),
+        pytest.param(
+            {"train.csv": label(range(30)), "test.csv": label([40, 41], label="Yes")},
+            "'yes' and 'Yes' count as two",
+            marks=pytest.mark.filterwarnings("ignore:no training row"),
+        ),
         ({"a.csv": [{"text": f"t{k}", "label": k % 3 - 1} for k in range(9)]}, "'-1' counts as a class"),
         ({"train.csv": label(range(30)), "test.csv": label([1], label=1)}, "no training row has the label '1'"),
         (
@@ -345,11 +349,11 @@ def test_pieces_give_the_tokens_of_the_whole_table(read, monkeypatch):
 
 
 def test_tasks_are_kept_within_a_limit_and_warn_again(read, monkeypatch):
-    with pytest.warns(UserWarning, match="count as two classes"):
-        first = read({"a.csv": label(range(9)) + label(range(9, 12), label="Yes")})
+    with pytest.warns(UserWarning, match="counts as a class"):
+        first = read({"a.csv": label(range(9)) + label(range(9, 12), label="-")})
     second = read({"b.csv": label(range(9))})
 
-    with pytest.warns(UserWarning, match="count as two classes"):
+    with pytest.warns(UserWarning, match="counts as a class"):
         assert load_task(first.source) is first
     monkeypatch.setattr("bandits.neural.methods.peft.fine_tuning.tasks._MAX_KEPT_BYTES", 1)
     read({"c.csv": label(range(9))})
