@@ -39,6 +39,7 @@ from ..scheduler.processes import exit_if_worker_importing
 from ..simulation.declaring.definitions import list_user_methods
 from ..simulation.declaring.values import format_parameters
 from ..simulation.specs import Spec
+from ..text.label_reader import parse_label
 from ..text.labels import as_call, drop_settings
 from ..text.wording import join_first_names, shorten_text
 from .declarations import plan_experiment
@@ -320,7 +321,7 @@ def _label_choices(experiment: NeuralExperiment, choices: Sequence[_Choice]) -> 
         if data_set and len(set(data_sets)) > 1:
             options = [f"{name}={value}" for name, value in (spec.declared.get("options") or {}).items()]
             hidden = [find_data_parameter(spec.declared), *_shorten_paths(choice.best)]
-            title = drop_settings(label or as_call(_name_method(spec), options), hidden)
+            title = drop_settings(parse_label(label or as_call(_name_method(spec), options)), hidden)
             label = f"{title} on {data_set}"
         labels.append(label)
     return labels
