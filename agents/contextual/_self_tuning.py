@@ -22,7 +22,9 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from .._estimates import where_observed
 from ._bulk import FIRST_LANE, BulkPolicy
 from ._linear import LinearPolicy, add_widths, as_arm_features, resolve_models
+from ._regression.bad_arms import add_payouts, add_payouts_of_rows, is_surely_bad, write_pooling
 from ._regression.packed import take
+from ._regression.payouts import allocate_payouts
 from ._regression.ridge import Posterior, Ridge
 from ._regression.standardised import FADING, FLAT, POOLING, FeatureScales, Moments, Prior, observe
 
@@ -98,6 +100,13 @@ class SelfTuning(BulkPolicy):
         self._explained = empty((n_models, size))
         self._drawn = empty((d + 1, 1, size))
         self._q = zeros((1, size))
+        self._has_payouts = False
+
+    def _allocate_payouts(self, size: int) -> None:
+        """Keep statistics of each arm's rewards, for the rules that apply only if arms share the context."""
+        self._has_payouts = self._u.shape[1] == 1 and self.n_arms > 1
+        self._payouts = allocate_payouts(self.n_arms if self._has_payouts else 1, size)
+        self.payouts = self._payouts  # the name under which policies save the array
 
     @abstractmethod
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
@@ -120,7 +129,8 @@ class SelfTuning(BulkPolicy):
         else:
             q = self.leverages()
         counts = (self.pulls, self._count_for_forcing(), self.scales.n_varying, self.squares)
-        launch(force, drawn, q, *counts, self.rule.fewest, self.rule.most, self._scores)
+        fit = (self._payouts, self.radius, self.scales.count) if self._has_payouts and len(self.pulls) > 1 else None
+        launch(force, drawn, q, *counts, self.rule.fewest, self.rule.most, fit, self._scores)
         return self.largest_number(t, self._scores)
 
     def _count_for_forcing(self) -> FloatArray:
@@ -152,9 +162,17 @@ class SelfTuning(BulkPolicy):
         tally = (self.pulls, self.first, self.low, self.high, self.squares, self.span, self.prior.is_set)
         state = (self.scales.arrays(), tally)
         launch(count_round, self._x, action, reward, weight, state, self._chosen, self._reward, self._outdated)
+        if self._has_payouts:
+            self._count_payouts(action, weight)
         self.models.learn(t, action, self._chosen, self._reward, weight)
         interpret_if(partial(any_true, self._outdated), lambda: self.renew(np.flatnonzero(self._outdated)))
         self._set_radius()
+
+    def _count_payouts(self, action: IntArray, weight: FloatArray) -> None:
+        launch(add_payouts, action, self._reward, weight, self._payouts)
+
+    def _count_payouts_of_rows(self, action: IntArray, reward: FloatArray) -> None:
+        add_payouts_of_rows(action, reward, self._payouts)
 
     def _set_radius(self) -> None:
         launch(inner_products, self.models.theta, self.models.moment, self._explained)
@@ -190,6 +208,8 @@ class SelfTuning(BulkPolicy):
                 self.pulls[:, 0] += np.bincount(action[rows], minlength=self.n_arms)
             else:
                 self.pulls[0, 0] += n
+            if self._has_payouts:
+                self._count_payouts_of_rows(action[rows], reward[rows])
 
             for m in self._add_all(u[rows], action[rows], reward[rows]):
                 self.models.recompute(m, FIRST_LANE)
@@ -202,7 +222,10 @@ class SelfTuning(BulkPolicy):
     def renew(self, lanes: IntArray) -> None:
         """Set the prior of these lanes from all their observations."""
         fading = self.rule.fading if len(self.pulls) > 1 else math.inf
-        self.prior.renew(self.models, self.scales, lanes, 1.0 / (1.0 + self.pulls[:, lanes] / fading))
+        pooling = np.ones(lanes.size)
+        if self._has_payouts and len(self.pulls) > 1:
+            write_pooling(self._payouts, lanes, pooling)
+        self.prior.renew(self.models, self.scales, lanes, pooling / (1.0 + self.pulls[:, lanes] / fading))
         self.span[lanes] = self.high[lanes] - self.low[lanes]
 
     def estimate_rewards(self, context: Any) -> FloatArray:
@@ -275,20 +298,24 @@ def count_round(
         outdated[b] |= is_power_of_two or range_has_doubled or not tally.has_prior[-1, b]
 
 
+@inline
+def compute_beta_squared(n_models: int, count: float, n_varying: float) -> float:
+    """Return beta^2 after ``count`` rewards."""
+    return (0.25 if n_models > 1 else 3.0) + log(count + 1.0) / (n_varying + 1.0)
+
+
 @kernel
 def write_radius(
     squares: FloatArray, explained: FloatArray, centre: FloatArray, count: FloatArray, n_varying: FloatArray,
     out: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Write sigma beta (B,): ``explained`` is theta' moment of each model, (M, B)."""
-    base = 0.25 if len(centre) > 1 else 3.0
     for b in range(out.size):
         residual_squares = squares[b]
         for m in range(len(centre)):
             residual_squares += POOLING * centre[m, b] * centre[m, b] - explained[m, b]
-        out[b] = np.sqrt(
-            max(residual_squares, 0.0) / max(count[b], 1.0) * (base + log(count[b] + 1.0) / (n_varying[b] + 1.0))
-        )
+        beta_squared = compute_beta_squared(len(centre), count[b], n_varying[b])
+        out[b] = np.sqrt(max(residual_squares, 0.0) / max(count[b], 1.0) * beta_squared)
 
 
 @inline
@@ -308,13 +335,20 @@ def lacks_rewards(
 @kernel
 def force(
     drawn: IntArray, q: FloatArray, pulls: FloatArray, count: FloatArray, n_varying: FloatArray, squares: FloatArray,
-    min_ratio: float, max_ratio: float, scores: FloatArray,
+    min_ratio: float, max_ratio: float, fit: tuple[FloatArray, FloatArray, FloatArray] | None, scores: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Let the drawn arm (B,) win if it `lacks_rewards`; q (M, B) is its model's leverage."""
+    """Let the drawn arm (B,) win if it `lacks_rewards`; q (M, B) is its model's leverage.
+
+    With ``fit``, which has the payouts, sigma beta and the number of rewards, an arm that `is_surely_bad` is excused.
+    """
     for b in range(drawn.size):
         arm = drawn[b]
         leverage = q[arm if len(pulls) > 1 else 0, b]
         lacks = lacks_rewards(leverage, pulls, arm, b, count[b], n_varying[b], squares[b], min_ratio, max_ratio)
+        if fit is not None and lacks:
+            payouts, radius, n = fit
+            noise = radius[b] * radius[b] / compute_beta_squared(len(pulls), n[b], n_varying[b])
+            lacks = not is_surely_bad(payouts, arm, b, scores[:, b].max() - scores[arm, b], leverage, noise, n[b])
         if lacks and np.isfinite(scores[arm, b]):
             scores[arm, b] = HUGE
 

@@ -1,0 +1,115 @@
+"""Arms that are surely bad, which are excused from the quota of forced exploration.
+
+The quota guards against an arm that looks poor until it pays a rare large reward. So a confidence bound alone excuses
+no arm: on `wheel`, every bound rules out the arms that matter. An arm is excused only if its rewards have varied, unlike
+those of an advert that has had no click yet, and if one of two things holds:
+
+- The model is *precise*: the context explains a quarter of the variance of the rewards within arms.
+- The arm is an *outlier*. Half of all arms have a mean so close to the best mean that this distance, plus the standard
+  deviation within arms, is at most a third of the arm's own distance.
+
+Such an arm is still forced while its score is within three standard errors of the best score, or while its plays have
+cost less than ``sigma sqrt(n)``. So no arm is dropped for good.
+
+The prior of the linear agents takes an arm with few rewards to be like the others, which an outlier refutes. While there
+is an outlier, f of `standardised.py` is therefore divided by 20.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from bandits.numerics.kernels import inline, kernel
+from bandits.protocol import FloatArray, IntArray
+
+from .payouts import COUNT, LARGEST, LEAST, SQUARES, SUM, add_payout
+
+_EXPLAINED = 0.25
+_WEAK_POOLING = 0.05
+_OUTLIER_DISTANCE = 3.0
+_STANDARD_ERRORS = 3.0
+
+
+@kernel
+def add_payouts(action: IntArray, reward: FloatArray, weight: FloatArray, payouts: FloatArray) -> None:
+    """Record the rewards (B,) whose weight is not 0."""
+    for b in range(weight.size):
+        if weight[b] != 0.0:
+            add_payout(action[b], reward[b], payouts, b)
+
+
+@kernel
+def add_payouts_of_rows(action: IntArray, reward: FloatArray, payouts: FloatArray) -> None:
+    """Record n rewards in the first lane."""
+    for i in range(action.size):
+        add_payout(action[i], reward[i], payouts, 0)
+
+
+@inline
+def has_varied(payouts: FloatArray, arm: int, b: int) -> bool:
+    """Return whether an arm has had two different rewards in lane b."""
+    return bool(payouts[LARGEST, arm, b] > payouts[LEAST, arm, b])
+
+
+@kernel
+def compute_variance_within_arms(payouts: FloatArray, b: int) -> float:
+    """Return the pooled variance of the rewards of lane b around the means of their arms."""
+    variation = 0.0
+    total_count = 0.0
+    for arm in range(payouts.shape[1]):
+        count = payouts[COUNT, arm, b]
+        variation += payouts[SQUARES, arm, b] - payouts[SUM, arm, b] ** 2 / max(count, 1.0)
+        total_count += count
+    return max(variation, 0.0) / max(total_count, 1.0)
+
+
+@inline
+def get_mean(payouts: FloatArray, arm: int, b: int) -> float:
+    """Return the mean reward of an arm in lane b; NaN if it has no reward."""
+    return float(payouts[SUM, arm, b] / payouts[COUNT, arm, b]) if payouts[COUNT, arm, b] > 0.0 else np.nan
+
+
+@kernel
+def is_outlier(payouts: FloatArray, mean: float, variance: float, b: int) -> bool:
+    """Return whether an arm with this mean is an outlier in lane b. ``variance`` is that within arms."""
+    n_arms = payouts.shape[1]
+    best = mean
+    for arm in range(n_arms):
+        best = get_mean(payouts, arm, b) if get_mean(payouts, arm, b) > best else best
+
+    least_close_mean = best - (best - mean) / _OUTLIER_DISTANCE + np.sqrt(variance)
+    n_close = 0
+    for arm in range(n_arms):
+        n_close += get_mean(payouts, arm, b) > least_close_mean
+    return 2 * n_close >= n_arms
+
+
+@kernel
+def write_pooling(payouts: FloatArray, lanes: IntArray, out: FloatArray) -> None:
+    """Write the factor on f of L lanes, (L,). Outliers count only once the rewards of some arm have varied."""
+    for i, b in enumerate(lanes):
+        worst = np.inf
+        any_has_varied = False
+        for arm in range(payouts.shape[1]):
+            worst = get_mean(payouts, arm, b) if get_mean(payouts, arm, b) < worst else worst
+            any_has_varied |= has_varied(payouts, arm, b)
+
+        has_outlier = any_has_varied and is_outlier(payouts, worst, compute_variance_within_arms(payouts, b), b)
+        out[i] = _WEAK_POOLING if has_outlier else 1.0
+
+
+@kernel
+def is_surely_bad(payouts: FloatArray, arm: int, b: int, gap: float, leverage: float, noise: float, n: float) -> bool:
+    """Return whether an arm of lane b is excused from forced exploration in the present context.
+
+    ``gap`` is the distance of the arm's score from the best score, and ``leverage`` the variance of the arm's estimate
+    as a multiple of ``noise``. That is the model's residual variance after n rewards.
+    """
+    if not has_varied(payouts, arm, b):
+        return False
+
+    variance = compute_variance_within_arms(payouts, b)
+    sigma = np.sqrt(min(noise, variance))
+    if gap <= _STANDARD_ERRORS * sigma * np.sqrt(leverage) or gap * payouts[COUNT, arm, b] <= sigma * np.sqrt(n):
+        return False
+    return noise < (1.0 - _EXPLAINED) * variance or is_outlier(payouts, get_mean(payouts, arm, b), variance, b)
