@@ -1,8 +1,8 @@
 """Arms that are surely bad, which are excused from the quota of forced exploration.
 
 The quota guards against an arm that looks poor until it pays a rare large reward. So a confidence bound alone excuses
-no arm: on `wheel`, every bound rules out the arms that matter. An arm is excused only if its rewards have varied, unlike
-those of an advert that has had no click yet, and if one of two things holds:
+no arm: on `wheel`, every bound rules out the arms that matter. An arm is excused only if its rewards have varied,
+unlike those of an advert that has had no click yet, and if one of two things holds:
 
 - The model is *precise*: the context explains a quarter of the variance of the rewards within arms.
 - The arm is an *outlier*. Half of all arms have a mean so close to the best mean that this distance, plus the standard
@@ -11,8 +11,8 @@ those of an advert that has had no click yet, and if one of two things holds:
 Such an arm is still forced while its score is within three standard errors of the best score, or while its plays have
 cost less than ``sigma sqrt(n)``. So no arm is dropped for good.
 
-The prior of the linear agents takes an arm with few rewards to be like the others, which an outlier refutes. While there
-is an outlier, f of `standardised.py` is therefore divided by 20.
+The prior of the linear agents takes an arm with few rewards to be like the others, which an outlier refutes. While
+there is an outlier, f of `standardised.py` is therefore divided by 20.
 """
 
 from __future__ import annotations
