@@ -239,12 +239,12 @@ def test_one_model_explores_every_direction_although_the_noise_is_small(name):
 
 @both_agents
 def test_clearly_bad_arm_gets_only_the_forced_plays(name):
-    random = np.random.default_rng(3)
+    rewards = np.array([[0.0], [0.0], [1.0]]) + 0.01 * np.random.default_rng(3).normal(size=(800, 3, 4))
 
-    _, arms = play(name, np.zeros((800, 1, 4)), np.array([[0.0], [1.0]]) + 0.01 * random.normal(size=(800, 2, 4)))
+    _, arms = play(name, np.zeros((800, 1, 4)), rewards)
 
     # with d = 1, 1 / q is the arm's rewards plus the weight of the pooling: so it counts twice those that it has
-    assert (arms == 0).sum(axis=0) == pytest.approx(np.sqrt(800 / 2) / 2, abs=1)
+    assert (arms == 0).sum(axis=0) == pytest.approx(np.sqrt(800 / 3) / 2, abs=1)
 
 
 @both_agents
