@@ -64,7 +64,7 @@ def select_features(
         if match_key(name) not in listed and _is_named_like_outcome(name, reward_column, log.column(name)):
             reasons[name] = "known only afterwards, by its name"
         elif requested is None:
-            reasons[name] = _explain_exclusion(log, name, reward, hashing)
+            reasons[name] = _explain_exclusion(log, name, roles[0], reward, hashing)
         elif not hashing and log.times(name) is None and (reason := _describe_free_words(log, name)):
             raise ValueError(
                 f"{log.name}: column '{name}' holds {reason}, expected categories. Leave it out of the features, or "
@@ -114,7 +114,7 @@ def _is_named_like_outcome(name: str, reward: str, column: pd.Series) -> bool:
     return record in ("", reward.rpartition(".")[0]) and to_snake_case(field) in words
 
 
-def _explain_exclusion(log: Table, name: str, reward: FloatArray, hashing: bool) -> str:
+def _explain_exclusion(log: Table, name: str, action: str, reward: FloatArray, hashing: bool) -> str:
     """Return why the values of a column make it no default feature, or an empty text. Hashing takes ids and texts."""
     column = log.column(name)
     if column.isna().all():
@@ -134,6 +134,9 @@ def _explain_exclusion(log: Table, name: str, reward: FloatArray, hashing: bool)
     except UnreadableTimes as error:
         return error.reason
     if not is_number(column):
+        # A few values that follow the arm may rather show wrong propensities, which the test of propensities reports.
+        if not has_few_values(log, name) and column.groupby(log.as_categories(action)).nunique().max() == 1:
+            return "known only afterwards: it describes the arm that was shown"
         return "" if hashing else _describe_free_words(log, name)
     if hashing and find_numeric_ids(log, [name]):
         return ""

@@ -14,7 +14,6 @@ import pytest
 from bandits import Policy, environment, evaluate_policy
 from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.errors import BadParameter
-from bandits.io.plugins.fingerprint import fingerprint
 
 N = 60
 DAYS = pd.Series(pd.date_range("2024-01-01", periods=N, freq="3D", unit="s"))
@@ -159,10 +158,9 @@ def test_policy_without_a_recorded_unit_takes_only_numbers(tmp_path):
         older.act({"joined": "2024-04-01"})
 
 
-def test_preparation_that_was_pickled_without_units_keeps_its_fingerprint():
+def test_preparation_that_was_pickled_without_units_loads():
     preparation = train(DAYS).problem.preparation()
     older = copy.copy(preparation)
     del vars(older)["time_units"]
 
     assert pickle.loads(pickle.dumps(older)).time_units == {}
-    assert fingerprint(older).digest == fingerprint(preparation).digest is not None

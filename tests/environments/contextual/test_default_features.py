@@ -52,6 +52,13 @@ def test_ids_free_text_and_lists_of_purchases_are_left_out(visits):
     assert [reason.split()[0] for reason in spec.build(Streams(0, 2)).about()["left_out"]] == [*others]
 
 
+def test_title_of_the_shown_arm_is_left_out(visits):
+    action = np.arange(400) % 25
+    spec = environment("logged", data=visits.assign(action=action, title=[f"t{k}" for k in action]), propensity="equal")
+
+    assert "title (known only afterwards: it describes the arm" in spec.build(Streams(0, 2)).note
+
+
 def test_arrays_are_refused_with_a_remedy():
     with pytest.raises(ValueError, match="data must be a file or a data frame, got tuple"):
         environment("logged", data=(np.ones((4, 2)), np.arange(4))).build(Streams(0, 2))

@@ -134,7 +134,7 @@ def test_column_sampling_skips_empty_cells(tmp_path):
         ({"distributions": [stats.norm([0, 1])]}, "one univariate distribution"),
         ({"distributions": [stats.rv_discrete(values=([0], [1]))]}, "register_arms"),
         ({"distributions": ["uniform(scale=3)"], "interval": [0, 1]}, "rewards range from 0 to 3"),
-        ({"data": pd.DataFrame({"a": ["x", "y"], "b": [0.5, 1.0]})}, "column 'a'"),
+        ({"data": pd.DataFrame({"a": ["x", "y"], "b": [0.5, 1.0]})}, "words or dates in 'a'"),
     ],
 )
 def test_invalid_parameters_are_rejected(parameters: dict, message: str):

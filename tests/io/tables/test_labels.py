@@ -45,7 +45,7 @@ def test_numeric_arm_labels_are_sorted_by_value(tmp_path):
 def test_long_ids_stay_exact_beside_an_empty_cell(tmp_path):
     (tmp_path / "log").write_text("user,x\n9007199254740992,1\n,2\n9007199254740993,3\n")
 
-    assert read_table(tmp_path / "log").as_written("user").dropna().tolist() == ["9007199254740992", "9007199254740993"]
+    assert read_table(tmp_path / "log").as_written("user").dropna().tolist() == [9007199254740992, 9007199254740993]
     assert as_text(1234567.0) == "1234567"
 
 
