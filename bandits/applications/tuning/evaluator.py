@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ...io.store.search_tries import Outcome
+from ...secret_filter import hide_secrets
 from .calls import Caller
 from .command import compare_unit
 from .folder import SearchFolder
@@ -51,7 +52,7 @@ class Evaluator:
         requests = dict(enumerate(batch, len(self.tries)))
         outcomes = {}
         if self.folder:
-            slots = {n: self.folder.reserve_slot(n, settings.values()) for n, settings in requests.items()}
+            slots = {n: self.folder.reserve_slot(n, settings) for n, settings in requests.items()}
             for n in requests:
                 if stored := self.folder.find_outcome(slots[n]):
                     outcomes[n] = self._check_outcome(stored)
@@ -61,7 +62,7 @@ class Evaluator:
         def keep_outcome(number: int, outcome: Outcome) -> None:
             checked = self._check_outcome(outcome)
             if self.folder:
-                self.folder.store_outcome(slots[number], checked)
+                self.folder.store_outcome(slots[number], checked, self.caller.list_inputs())
             outcomes[number] = checked
 
         try:
@@ -104,6 +105,7 @@ class Evaluator:
 
     def _check_outcome(self, outcome: Outcome) -> Outcome:
         """Mark an outcome as failed if a value is NaN, infinitely good, or in another unit than the first try's."""
+        outcome = replace(outcome, error=hide_secrets(outcome.error))  # a worker may not know all secrets
         for (name, goal), value in zip(self.goals.items(), outcome.values, strict=False):
             if not get_cost_sign(goal) * value > -math.inf:
                 message = str(value)

@@ -1,4 +1,7 @@
-"""Detect changes to a search's inputs, so that tries on old and new data are not ranked together."""
+"""Detect changes to a search's inputs, so that tries on old and new data are not ranked together.
+
+The inputs are what the objective's source names (`Mentions`), and what the recorder has seen a function read.
+"""
 
 from __future__ import annotations
 
@@ -6,17 +9,27 @@ import ast
 import json
 import os
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import islice
 from pathlib import Path
 
 from ...errors import RunFolderError
-from ...io.plugins.inputs import hash_value, read_stamp, read_state
+from ...io.plugins.inputs import (
+    PATH_KINDS,
+    VARIABLE_KINDS,
+    Input,
+    describes_machine,
+    find_change,
+    hash_value,
+    read_stamp,
+    read_state,
+)
 from ...io.plugins.secret_digests import are_digests_equal
 from ...io.store.run_folder import RunFolder
-from .mentions import Mentions, list_matches, parse_python
+from .mentions import Mentions, is_incidental, list_matches, parse_python
 
 INPUTS = "inputs.json"  # separate from run.json, so that a user can remove the file after a harmless change
+_FILE_KINDS = ("file", "twin")
 _MAX_FOLDERS = 100  # folders compared per directory tree
 
 
@@ -37,7 +50,8 @@ class InputCheck:
         self._find_mentions = find_mentions
         self._stamps: dict[str, object] = {}  # by path, to detect the files that the first try writes
         mentions = find_mentions()
-        stored = self._read() if has_tries else None
+        stored, self._earlier_reads = self._read() if has_tries else (None, set())
+        self._reads: set[Input] = set()  # of the tries of this process
         paths = stored["paths"] if stored else sorted(mentions.paths)
         self._states: dict[str, dict[str, str | None]] = {
             "paths": {name: _hash_paths(name) for name in paths},
@@ -49,52 +63,83 @@ class InputCheck:
             self._is_new = True
             return
 
-        for kind, current in self._states.items():
-            if changed := [name for name, previous in stored[kind].items() if _has_changed(current, name, previous)]:
-                raise RunFolderError(
-                    f"{changed[0]} has changed since the search in {folder.place} began, so old and new tries cannot "
-                    f"be ranked together: choose a new folder. If no value changes, remove {folder.place}/{INPUTS}"
-                )
+        changed = [
+            name
+            for kind, current in self._states.items()
+            for name, previous in stored[kind].items()
+            if _has_changed(current, name, previous)
+        ]
+        if changed := changed or [entry.name for entry in _select_changed(self._earlier_reads)]:
+            raise RunFolderError(
+                f"{changed[0]} has changed since the search in {folder.place} began, so old and new tries cannot "
+                f"be ranked together: choose a new folder. If no value changes, remove {folder.place}/{INPUTS}"
+            )
         self._states = stored
         self._is_new = False
 
-    def note_success(self) -> None:
-        """Write the record once the first try has worked, without the files that have changed meanwhile."""
+    def note_success(self, inputs: Iterable[Input]) -> None:
+        """Record what the tries have read. After the first try, leave out the named files that have changed."""
+        previous, self._reads = self._reads, set(filter(_may_change_values, inputs))
         if self._is_new:
             self._is_new = False
             for name, stamps in self._stamps.items():
                 if _list_stamps(name) != stamps:
                     del self._states["paths"][name]
-            self._write()
+            self._forget_changed_objects()
+        elif self._reads == previous:
+            return
+        self._write()
 
     def close(self) -> None:
         """Stop tracking objects that the search has changed, and warn of files that were edited during the search."""
         if self._is_new:
             return
+        self._forget_changed_objects()
+        changed_reads = _select_changed(self._reads)
+        self._reads -= {entry for entry in changed_reads if entry.kind not in _FILE_KINDS}  # folders of outputs
         self._write()
-        if changed := [name for name, previous in self._states["paths"].items() if _hash_paths(name) != previous]:
+
+        changed = [name for name, previous in self._states["paths"].items() if _hash_paths(name) != previous]
+        if changed := changed + [entry.name for entry in changed_reads if entry.kind in _FILE_KINDS]:
             warnings.warn(
                 f"{changed[0]} has changed during the search. If the objective reads it, old and new tries are ranked "
                 "together: search again in a new folder",
                 stacklevel=2,
             )
 
-    def _read(self) -> dict[str, dict[str, str | None]] | None:
+    def _read(self) -> tuple[dict[str, dict[str, str | None]] | None, set[Input]]:
         try:
             stored = json.loads(self._folder.read(INPUTS))
-            return {kind: dict(stored[kind]) for kind in ("paths", "variables", "objects")}
+            states = {kind: dict(stored[kind]) for kind in ("paths", "variables", "objects")}
+            return states, {Input(*entry) for entry in stored.get("reads", ())}
         except FileNotFoundError:
-            return None
+            return None, set()
         except (ValueError, KeyError, TypeError) as error:
             raise RunFolderError(f"{self._folder.place}/{INPUTS} is damaged: remove it to go on unchecked") from error
 
-    def _write(self) -> None:
+    def _forget_changed_objects(self) -> None:
         current = self._find_mentions().objects
         kept = self._states["objects"].items()
         self._states["objects"] = {
             name: old for name, old in kept if name in current and not _has_changed(current, name, old)
         }
-        self._folder.write(INPUTS, json.dumps(self._states, indent=1).encode())
+
+    def _write(self) -> None:
+        reads = sorted(self._earlier_reads | self._reads, key=repr)
+        self._folder.write(INPUTS, json.dumps({**self._states, "reads": reads}, indent=1).encode())
+
+
+def _may_change_values(entry: Input) -> bool:
+    """Return whether a recorded input is data. The list of the working folder changes with every new output."""
+    if entry.kind in VARIABLE_KINDS:
+        return not (is_incidental(entry.name) or describes_machine(entry.name))
+    return entry.kind in PATH_KINDS and Path(entry.name).absolute() != Path.cwd()
+
+
+def _select_changed(reads: Iterable[Input]) -> list[Input]:
+    """Return the inputs that have another state. A path that is gone may lie on a node, or the project has moved."""
+    present = (entry for entry in reads if entry.kind in VARIABLE_KINDS or Path(entry.name).exists())
+    return sorted((entry for entry in present if find_change([entry])), key=lambda entry: len(entry.name))
 
 
 def _has_changed(current: dict[str, str | None], name: str, previous: str | None) -> bool:

@@ -14,6 +14,7 @@ import pytest
 from bandits import load_plugin, search
 from bandits.applications.tuning.command import Command
 from bandits.errors import RunFolderError
+from bandits.scheduler import Settings
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="needs sh")
 
@@ -151,3 +152,31 @@ def test_search_runs_while_the_objective_file_has_a_syntax_error():
     path.write_text("def loss(x):\n    return abs(x\n")
 
     assert run_search(namespace["loss"], 3) == 3
+
+
+COMPUTED_NAMES = """
+import os
+from pathlib import Path
+
+def loss(x):
+    name = "txt.0_level"[::-1]
+    if not Path("ehcac"[::-1]).exists():
+        Path("ehcac"[::-1]).write_text("written by the first try")
+    Path(f"{x}.out"[::-1]).write_text(str(len(os.listdir())))
+    return float(Path(name).read_text()) + len(os.environ["YEK_YM"[::-1]])
+"""
+
+
+@pytest.mark.parametrize("backend", [None, pytest.param("pool", marks=pytest.mark.slow)])
+def test_file_with_a_computed_name_is_an_input_but_outputs_and_keys_are_not(backend, monkeypatch):
+    Path("computed.py").write_text(COMPUTED_NAMES)
+    loss = load_plugin("computed.py").loss
+    options = {"execution": Settings(backend=backend)} if backend else {}
+
+    for tries in (2, 3):
+        monkeypatch.setenv("MY_KEY", f"made-up-{tries}")
+        assert run_search(loss, tries, **options) == tries
+
+    Path("level_0.txt").write_text("5")
+    with pytest.raises(RunFolderError, match=r"^level_0\.txt has changed"):
+        run_search(loss, 4, **options)

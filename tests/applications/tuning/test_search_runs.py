@@ -8,10 +8,12 @@ from datetime import datetime
 from pathlib import Path
 from types import SimpleNamespace
 
+import pyarrow.parquet as pq
 import pytest
 
 from bandits import load, search
-from bandits.errors import BadParameter, RunFolderError
+from bandits.applications.tuning.trial_space import decode_space, encode_space
+from bandits.errors import BadParameter, RunFolderError, UsageError
 from bandits.scheduler.settings import Settings
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="needs sh")
@@ -220,3 +222,45 @@ def test_report_of_a_large_search_lists_trials_but_no_pairs(bandits):
     assert "The other 21" in page
     assert "too many pairs" in page
     assert "pairs separated" not in page
+
+
+KEYS = ["sk-made-up-4f9a1c7e2b8d6035a1b2", "made-up-password"]
+
+
+def read_stored_texts(folder):
+    for path in filter(Path.is_file, Path(folder).rglob("*")):
+        if path.suffix == ".parquet":
+            yield repr((pq.read_metadata(path).metadata, pq.ParquetFile(path).read().to_pydict()))
+        else:
+            yield path.read_text()
+
+
+@pytest.mark.parametrize(
+    "target",
+    [
+        f"sh t.sh {{x}} --api-key {KEYS[0]} --url https://me:{KEYS[1]}@localhost",
+        "sh t.sh {x} {api_key}",
+        "t.py:loss",
+    ],
+)
+def test_key_is_neither_stored_nor_shown_and_the_search_goes_on(bandits, target):
+    Path("t.sh").write_text('[ $1 = 2 ] && echo "refused: $*" >&2 && exit 1; echo $1')
+    Path("t.py").write_text("def loss(x, api_key):\n    assert x != 2, api_key\n    return x * len(api_key)\n")
+    sweeps = ["--sweep", "x=1..3", *(["--sweep", f"api_key=[{','.join(KEYS)}]"] if "--api-key" not in target else [])]
+    words = ["tune", target, *sweeps, "--by", "random_search", "--goal", "min", "--out", "run"]
+
+    answers = [bandits(*words, "--budget", 2), bandits(*words, "--budget", 6, "--json"), bandits("show", "run")]
+
+    assert [answer.code for answer in answers] == [0, 0, 0]
+    assert len(load("run").trials) == (3 if "--api-key" in target else 6)
+    texts = [*read_stored_texts("run"), *(answer.out + answer.err for answer in answers)]
+    assert not [text for text in texts for key in KEYS if key in text]
+
+
+def test_space_of_a_search_over_trials_is_stored_without_secrets():
+    space = {"judge.api_key": KEYS, "judge.lr": (0.1, 1.0)}
+
+    assert not any(key in str(encode_space(space)) for key in KEYS)
+    assert decode_space(encode_space(space)) == space
+    with pytest.raises(UsageError, match=r"judge\.api_key are secret"):
+        decode_space({"judge.api_key": ["<secret 0123abcd>"]})
