@@ -45,17 +45,18 @@ _TOKEN = re.compile(r"[\w./+-]{20,}=*")
 _RANDOM_PART = re.compile(r"(?=[^\W_]{10})[^\W_]{0,30}?\d[^\W\d_]{1,30}\d|(?<![/\d])\d{10}")  # unlike clicks_2026_may
 
 # Each pattern finds a value with the name that the value stands under. Lookaheads let the matches overlap.
-_NAME = r"(?<![\w-])(?=(?P<name>[\w-]++)"
+_HINTS = "pass|pwd|secret|token|key|auth|cred|cookie|private|salt|dsn|webhook"
+_NAME = rf"(?<![\w-])(?=[\w-]{{0,80}}?(?i:{_HINTS}))(?=(?P<name>[\w-]{{1,100}}+)"
 _QUOTED = r"""[bru]?(?P<quote>"{3}|'{3}|["'])(?![\s,)])(?P<value>(?:\\.|(?!(?P=quote))[^\\\n]){1,4000}+)(?P=quote)"""
-_BARE = r"""(?P<value>\w[^\s"'`&,;()<>\[\]{}\\]*+)"""
+_BARE = r"""(?P<value>\w[^\s"'`&,;()<>\[\]{}\\]{0,4000}+)"""
 _ASSIGNED_TEXT = re.compile(rf"""{_NAME}["']?\]?(?:: [\w.|\[\] ]{{1,40}}?)?\s*[=:]\s*(?:\(\s*)?{_QUOTED})""")
 _DEFAULT_TEXT = re.compile(rf"""(?:getenv\(|get\(|setdefault\(|(?=["']--))["']{_NAME}["'],\s*{_QUOTED})""")
-_OPTION = re.compile(rf"(?:(?<=[?&;])|(?=--)){_NAME}(?:=|(?<=\w) (?=\S*\d)){_BARE})")
+_OPTION = re.compile(rf"(?:(?<=[?&;])|(?=--)){_NAME}(?:=|(?<=\w) (?=\S{{0,100}}\d)){_BARE})")
 _ASSIGNED_WORD = re.compile(rf"{_NAME}(?:=|: ){_BARE})")
 _BEARER = re.compile(r"\bBearer (?P<value>[\w.~+/-]{8,}=*)")
-_URL_PASSWORD = re.compile(r"://[^/\s:]*+:(?![{$<]|%[s(])(?P<value>[^/\s]+)@")
+_URL_PASSWORD = re.compile(r"://[^/\s:]*+:(?![{$<]|%[s(])(?P<value>[^/\s]{1,4000})@")
 _SCHEME = re.compile(r"(Bearer|Basic|Token) ")
-_MAY_NAME_SECRET = re.compile(r"pass|pwd|secret|token|key|auth|cred|cookie|bearer|://", re.IGNORECASE)
+_MAY_NAME_SECRET = re.compile(f"{_HINTS}|bearer|://", re.IGNORECASE)
 
 _noted: frozenset[str] = frozenset()
 
