@@ -5,6 +5,7 @@ from __future__ import annotations
 import numpy as np
 
 from bandits.protocol import FloatArray, IntArray
+from bandits.simulation.checking.state_check import OutdatedArray
 
 
 def where_observed(mean: FloatArray, count: FloatArray | IntArray) -> FloatArray:
@@ -20,7 +21,7 @@ def average(total: FloatArray, count: FloatArray | IntArray) -> FloatArray:
 def describe_outdated(
     name: str, formula: str, cached: FloatArray, expected: FloatArray, count: FloatArray
 ) -> str | None:
-    """Return a warning if a cached array no longer follows its formula; else None.
+    """Return a message if a cached array no longer follows its formula; else None.
 
     Args:
         name: The attribute that holds the array.
@@ -31,4 +32,6 @@ def describe_outdated(
     """
     if np.allclose(cached[count > 0], expected[count > 0], rtol=1e-6, atol=1e-9):
         return None
-    return f"its base class chooses by self.{name}, which is no longer {formula}: if that is not meant, update it, too"
+    message = OutdatedArray(f"its base class chooses by self.{name}, which is no longer {formula}: update it, too")
+    message.name = name
+    return message

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections import deque
+from dataclasses import dataclass, field
+
+_MAX_KEPT_ARMS = 10_000  # a class may mark arms and never send
 
 LOST_MARKS = (
     "the class calls view.as_arm, but none of its messages has a marked arm, so each arm costs the bits of a number, "
@@ -19,11 +22,13 @@ class ArmMarks:
         are_made: Whether an arm has been marked.
         has_messages: Whether a message has been sent since then.
         are_sent: Whether such a message had a marked arm.
+        latest: The arms that have been marked since the last message.
     """
 
     are_made: bool = False
     has_messages: bool = False
     are_sent: bool = False
+    latest: deque[int] = field(default_factory=lambda: deque(maxlen=_MAX_KEPT_ARMS))
 
     @property
     def are_lost(self) -> bool:

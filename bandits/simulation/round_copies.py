@@ -40,6 +40,8 @@ def copy_round_value(value: Any) -> Any:
         return value.copy(order="K")
     if value is None:
         return None
+    if type(value) is Feedback and value.observations is value.costs is value.extras is None:  # the usual case
+        return Feedback(copy_round_value(value.reward), copy_round_value(value.regret))
     if isinstance(value, Revealed):
         return Revealed(*map(copy_round_value, value))
     if not isinstance(value, Feedback):

@@ -13,19 +13,24 @@ from bandits.interfaces import SupportsBegin, supports
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Environment, method
 from bandits.simulation.outcomes import find_outcomes
-from bandits.simulation.plain.calls import is_required, list_parameters
+from bandits.simulation.plain.calls import list_positional_names
 from bandits.simulation.specs import Spec
 
 from ._inner_step import InnerStep
+
+CHANGING_GRAPH = (
+    "the result of adjacency() changes, but that method is called only once. For a graph in each round, write "
+    "adjacency(t); for a fixed graph, build the graph in the constructor"
+)
 
 _LANES = 4  # one for each way to play in `_play_rounds`
 _MAX_PLAYED_ROUNDS = 10_000  # a test copy then skips to the horizon, so that the check takes less than a second
 
 
 def has_adjacency_of_round(inner: Environment) -> bool:
-    """Return whether an environment has ``adjacency(t)``. A ``t`` with a default keeps that default."""
+    """Return whether an environment has ``adjacency(t)``."""
     adjacency = method(inner, "adjacency")
-    return adjacency is not None and [p.name for p in list_parameters(adjacency) if is_required(p)] == ["t"]
+    return adjacency is not None and list_positional_names(adjacency)[:1] == ["t"]
 
 
 def check_adjacency(result: ArrayLike, n_arms: int, size: int) -> BoolArray:
@@ -45,23 +50,16 @@ def check_adjacency(result: ArrayLike, n_arms: int, size: int) -> BoolArray:
     return adjacent.reshape(*square, -1)
 
 
-def list_frozen_graph_warnings(of: Spec, seed: int, horizon: int) -> list[str]:
-    """Return a warning if the result of ``adjacency()`` changes while a test copy of the environment plays.
+def has_changing_adjacency(of: Spec, seed: int, horizon: int) -> bool:
+    """Return whether the result of ``adjacency()`` changes while a test copy of the environment plays.
 
     The run's own environment is not asked again, because the method may draw random numbers.
     """
     with warnings.catch_warnings(action="ignore"), suppress(Exception):  # the run reports both
         inner = of.build(Streams(seed, _LANES))
-        if any(p.name == "t" for p in list_parameters(inner.adjacency)):
-            return ["'t' of adjacency keeps its default, so the graph is fixed. To get each round, remove the default"]
-
         first = np.array(inner.adjacency())
-        if any(not np.array_equal(inner.adjacency(), first) for _ in _play_rounds(of, inner, horizon)):
-            return [
-                "the result of adjacency() changes, but the run keeps the first graph. For a graph in each round, "
-                "write adjacency(t); for a fixed graph, build the graph in the constructor"
-            ]
-    return []
+        return any(not np.array_equal(inner.adjacency(), first) for _ in _play_rounds(of, inner, horizon))
+    return False
 
 
 def _play_rounds(of: Spec, inner: Environment, horizon: int) -> Iterator[None]:

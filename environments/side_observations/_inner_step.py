@@ -1,8 +1,8 @@
-"""The ``step`` of the environment inside a feedback graph, and whether the reward that it returns counts.
+"""The ``step`` of the environment inside a feedback graph, which gives the played arm's reward.
 
 The graph reveals draws from ``outcomes``. A ``step`` that takes ``reward`` gets the played arm's draw, so the state
-follows that draw, and the method can return another reward, such as the draw minus a fee. Any other ``step`` draws a
-reward of its own, which is discarded.
+follows that draw, and the method can return another reward, such as the draw minus a fee. Any other ``step`` of a
+user draws a reward of its own, which replaces the played arm's outcome.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class InnerStep:
     Attributes:
         exists: Whether the environment has a ``step``.
         counts_reward: Whether ``step`` gets the played arm's outcome, and returns the reward that counts.
-        draws_own_reward: Whether a user's ``step`` returns a reward that is discarded.
+        draws_own_reward: Whether a user's ``step`` returns a reward that replaces the played arm's outcome.
         is_reward_unread: Whether the agent learns from side observations alone. The layer sets this attribute.
     """
 
@@ -62,16 +62,6 @@ class InnerStep:
         else:
             feedback = step(t, action)
         return feedback
-
-    def list_warnings(self) -> list[str]:
-        """Return the line that a ``step`` without ``reward`` always gets."""
-        if not self.draws_own_reward:
-            return []
-        signature = "step(arm, reward)" if isinstance(self._inner, PlainEnvironment) else "step(t, action, reward=None)"
-        return [
-            "under graph_feedback, the reward that step draws is not the logged one, which comes from outcomes. If the "
-            f"state, a fee or further feedback depends on that draw, the results are wrong: write {signature}"
-        ]
 
     def warn_if_change_is_unread(self) -> None:
         """Warn that ``step`` has returned another reward than it got, if the agent never sees the difference."""

@@ -48,7 +48,7 @@ def expect_round(case, play, t):
 
     arm_features = None
     if case.context_form == "by_arm":
-        arm_features = context if case.agent == "learner" else context.T
+        arm_features = context.T
     adjacency = get_adjacency(case, play) if case.wrapper != "each_observation" else None
     return {
         "t": t,
@@ -83,6 +83,8 @@ def expect_observations(case, play, reward):
     returned = play.further.get("observations")
     if case.graph:
         values = returned if case.graph == "declared" else play.round.outcomes
+        if case.graph != "declared" and case.outcomes == "own draw":  # step draws the played arm's reward
+            values = np.where(np.arange(len(values)) == play.action, play.reward, values)
         hidden = [] if case.graph == "declared" else play.round.absent
         neighbours = np.flatnonzero(get_adjacency(case, play)[play.action]).tolist()
         return {arm: rescale(case, values[arm]) for arm in neighbours if arm not in hidden}

@@ -48,6 +48,10 @@ LAYERS = {
 }
 # Refusals in other words
 REASONS = {
+    "there are as many features as arms": lambda case: case.agent == "learner" and case.structure == "features",
+    "shuffle_arms does not carry values that may refer to arms": lambda case: (
+        case.shuffle and (case.extra or case.costs or case.observations)
+    ),
     "a structure goes inside the learners": lambda case: case.structure and case.is_team,
     "share one environment, so there is only one bandit": lambda case: case.is_team and case.two_bandits,
     "its step needs an arm of every learner in every round": lambda case: case.is_team and case.plays_some_rounds,

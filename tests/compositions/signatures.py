@@ -55,8 +55,6 @@ def draw_parameters(case, method):
 
     required, forbidden = list_constraints(case, method, rng)
     parameters = {name: default for name, default in (parameters | required).items() if name not in forbidden}
-    if method != "agent" and "adjacency" in offered & parameters.keys():  # a default would be kept
-        parameters["adjacency"] = False
     items = reversed(parameters.items()) if case.is_reversed else parameters.items()
     return dict(sorted(items, key=lambda item: item[1]))
 

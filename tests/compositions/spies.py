@@ -222,8 +222,6 @@ class EnvironmentSpy:
 
         play = Play(self.now, copy.deepcopy(action), reward, learner, copy.deepcopy(further), self.n_steps)
         self.note_play(reward, play)
-        if self.now.outcomes is not None and self.now.n_calls["step"] == 1:
-            self.note_play(self.now.outcomes[action], play)  # the log may have that reward instead
         return reward, compute_gaps(compute_means(case, self.world, self.now.t), self.now.absent)[arms].sum(), further
 
     def report_columns(self, given):

@@ -16,7 +16,6 @@ FAILURES = ("silently wrong", "crashed")
 
 # A warning excuses a broken law only if it names the value: by default in quotes, as in 'costs'.
 _WORDS_OF_WARNINGS = {
-    "log.reward": "the reward that step draws is not the logged one",
     "log.simple_regret": "the gap of a recommended arm is unknown",
     "the agent's log": "does not carry an agent's log columns",
     "the environment's log": "does not carry an environment's log columns",

@@ -10,6 +10,7 @@ import pytest
 
 from bandits import agent, environment, simulate
 from bandits.network.adversary import Attack
+from bandits.simulation.plain.learner import LocalView
 from laws.verdicts import SEED, STANDARD_ERRORS, compute_standard_error
 
 N_LEARNERS = 4
@@ -118,5 +119,6 @@ def test_plain_copy_has_the_regret_of_the_built_in_agent(protocol, fault):
 
 
 @pytest.mark.filterwarnings("ignore")
-def test_law_finds_an_attack_that_spares_the_copy():
-    assert not have_equal_regret(PROTOCOLS["gosine"][0], agent(PlainGosine).pin("0.10.0"), "praise_worst")
+def test_law_finds_an_attack_that_spares_the_copy(monkeypatch):
+    monkeypatch.setattr(LocalView, "as_arm", lambda self, arm: int(arm))
+    assert not have_equal_regret(PROTOCOLS["gosine"][0], agent(PlainGosine), "praise_worst")

@@ -3,6 +3,7 @@
 import subprocess
 import sys
 import warnings
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,10 +13,10 @@ import pytest
 from bandits import Experiment, agent, environment, index_policy, load, register_agent, run, runs, simulate
 from bandits.agents import UCB1
 from bandits.environments import Bernoulli
-from bandits.errors import AdviceWarning, PlayError
+from bandits.errors import AdviceWarning, BanditsError, PlayError
 from bandits.io.store.run_folder import RunFolder
 from bandits.scheduler.settings import Settings
-from bandits.simulation.checking.overrides import list_unused_hooks
+from bandits.simulation.checking.overrides import check_hook_names
 
 COINS = environment("bernoulli", means=[0.3, 0.6, 0.5])
 HERE = Settings(backend="serial", debug=True)
@@ -228,7 +229,7 @@ def test_filter_silences_the_python_warning_but_not_the_log(rule):
     assert count_doubts(str(log)) == (0, 1)
 
 
-def test_repeated_draws_are_named_on_every_instance_and_in_every_call():
+def test_repeated_draws_are_refused_in_every_call():
     class DrawsTwice(UCB1):
         def __init__(self, problem, streams):
             super().__init__(problem, streams)
@@ -241,7 +242,8 @@ def test_repeated_draws_are_named_on_every_instance_and_in_every_call():
 
     instances = [COINS.with_parameters(means=[0.1 * k, 0.9]) for k in range(5)]
     for _ in range(2):
-        assert "and 4 more environments: two calls" in print_quietly(instances, DrawsTwice)
+        with pytest.raises(PlayError, match="two calls of streams"):
+            print_quietly(instances, DrawsTwice)
 
 
 def test_warning_on_a_file_ends_when_its_parameter_is_changed(tmp_path):
@@ -260,7 +262,7 @@ def root_index(mean, pulls, t, *, sign: float = 1.0):
     "setting",
     ["plain", *(pytest.param(name, marks=pytest.mark.slow) for name in ("ties", "wide", "delay", "copies", "gossip"))],
 )
-def test_index_that_is_always_nan_gets_a_warning(setting):
+def test_index_that_is_always_nan_is_refused(setting):
     register_agent("root")(index_policy(root_index))
     team = environment("multi_agent", of=COINS, n_learners=2)
     wide = COINS.with_parameters(means=np.linspace(0.1, 0.9, 99))
@@ -269,13 +271,15 @@ def test_index_that_is_always_nan_gets_a_warning(setting):
         player = agent("root", sign=sign, tie="random" if setting == "ties" else "first")
         if setting == "gossip":
             player = agent("gossip", learner=player)
-        assert ("index is NaN" in print_quietly(instances.get(setting, COINS), player)) == (sign < 0)
+        with pytest.raises(BanditsError, match="index is NaN") if sign < 0 else nullcontext():
+            print_quietly(instances.get(setting, COINS), player)
 
 
-def test_part_without_the_first_replication_stores_the_nan(tmp_path):
+def test_part_without_the_first_replication_refuses_the_nan(tmp_path):
     player = agent(index_policy(root_index), sign=-1.0)
     study = Experiment(name="study", environments=[COINS], agents=[player], horizon=999, replications=4)
-    assert "index is NaN" in str(run(study, tmp_path / "run", settings=replace(HERE, part=(2, 2))))
+    with pytest.raises(PlayError, match="index is NaN"):
+        run(study, tmp_path / "run", settings=replace(HERE, part=(2, 2)))
 
 
 class Plain:
@@ -294,9 +298,10 @@ class Plain:
         (Plain, "select_action", "select_arm"),
     ],
 )
-def test_other_spelling_of_a_hook_is_named(parent, name, hook):
+def test_other_spelling_of_a_hook_is_refused(parent, name, hook):
     mine = type("Mine", (parent,), {name: lambda self: None})
-    assert list_unused_hooks(mine) == [f"Mine.{name} is never called, so the inherited {hook} runs: override {hook}"]
+    with pytest.raises(BanditsError, match=f"Mine.{name} is never called, so the inherited {hook} would run"):
+        check_hook_names(mine)
 
 
 def test_helpers_are_no_spellings_of_hooks():
@@ -310,13 +315,13 @@ def test_helpers_are_no_spellings_of_hooks():
         def choose(self, arm): ...
         def describe(self): ...
 
-    assert list_unused_hooks(Mine) == []
+    assert check_hook_names(Mine) is None
 
 
-def test_unused_hook_is_stored_and_not_called():
+def test_unused_hook_stops_the_run():
     class Mine(UCB1):
         def select_arm(self, t):
             raise AssertionError
 
-    text = print_quietly([COINS, COINS.with_parameters(means=[0.1, 0.2])], Mine)
-    assert "and 1 more environment: Mine.select_arm is never called" in text
+    with pytest.raises(BanditsError, match=r"Mine.select_arm is never called"):
+        print_quietly(COINS, Mine)

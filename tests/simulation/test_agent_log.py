@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import agent, environment, simulate
-from bandits.errors import PlayError
+from bandits.errors import BadParameter, PlayError
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 
@@ -179,5 +179,19 @@ def test_method_log_for_messages_is_not_called(base):
         def log(self, message):
             raise AssertionError
 
-    with pytest.warns(UserWarning, match=r"Chatty.log\(message\) is ignored"):
-        assert "total" not in simulate_rows(COINS, Chatty)
+    assert "total" not in simulate_rows(COINS, Chatty)
+
+
+@pytest.mark.parametrize("base", [Counting, Plain])
+def test_log_without_the_round_adds_its_columns(base):
+    class Short(base):
+        def log(self):
+            return {"one": 1.0}
+
+    class Misnamed(base):
+        def log(self, round):
+            return {"one": 1.0}
+
+    assert set(simulate_rows(COINS, Short)["one"]) == {1.0}
+    with pytest.raises(BadParameter, match=r"Misnamed.log\(round\) would never be called"):
+        simulate_rows(COINS, Misnamed)

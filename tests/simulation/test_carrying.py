@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from bandits import Context, Feedback, Problem, agent, environment, simulate
-from bandits.errors import NeedsUnitRewards, UnsupportedProblem
+from bandits.errors import NeedsUnitRewards, PlayError, UnsupportedProblem
 from bandits.problem_features import ALL_FEEDBACK, Layer, RoundValue
 
 K = 5
@@ -92,11 +92,12 @@ def test_layer_names_the_first_value_that_it_does_not_list():
         (lambda t: {"fee": 0.5}, False),
     ],
 )
-def test_shuffling_warns_once_of_an_extra_that_may_refer_to_arms(make_hint, may_refer_to_arms):
-    _, lines = play(make_bandit(make_hint), Reader, shuffle_arms=True)
-
-    assert len(lines) == may_refer_to_arms
-    assert all("takes 'hint', but shuffle_arms does not carry" in line for line in lines)
+def test_shuffling_refuses_an_extra_that_may_refer_to_arms(make_hint, may_refer_to_arms):
+    if not may_refer_to_arms:
+        assert not play(make_bandit(make_hint), Reader, shuffle_arms=True)[1]
+        return
+    with pytest.raises(UnsupportedProblem, match="takes 'hint', but shuffle_arms does not carry"):
+        play(make_bandit(make_hint), Reader, shuffle_arms=True)
 
 
 def test_shuffling_is_silent_about_an_extra_that_the_agent_does_not_take():
@@ -126,7 +127,7 @@ def test_shuffling_warns_of_a_context_with_a_feature_for_each_arm():
 
 
 @pytest.mark.parametrize("declared", [None, ("context",)])
-def test_delayed_agent_on_arrays_is_asked_once_or_is_told_that_it_is_not(declared):
+def test_delayed_agent_on_arrays_is_asked_once_or_refused(declared):
     class Counting(ArrayReader):
         remembers = declared
 
@@ -135,10 +136,12 @@ def test_delayed_agent_on_arrays_is_asked_once_or_is_told_that_it_is_not(declare
             self.paid += 1
             return super().act(t)
 
-    rows, lines = play(environment("linear", n_arms=K, n_features=2, delay=2), Counting)
-
-    assert (rows["paid"] == 12).all() == bool(declared)
-    assert any("act changes 'paid' with each call" in line for line in lines) != bool(declared)
+    env = environment("linear", n_arms=K, n_features=2, delay=2)
+    if declared:
+        assert (play(env, Counting)[0]["paid"] == 12).all()
+        return
+    with pytest.raises(PlayError, match="act changes 'paid' with each call"):
+        play(env, Counting)
 
 
 def test_agents_that_cannot_read_info_in_update_play_with_delays():

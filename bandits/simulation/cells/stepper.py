@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
@@ -14,14 +13,14 @@ from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import Streams
 from ...protocol import Agent, Environment, IntArray
 from ..cell import Cell
-from ..checking.overrides import check_overrides
+from ..checking.overrides import check_hook_names, check_overrides
 from ..checking.validation import RoundValidator
 from ..declaring.conversion import as_spec
 from ..declaring.sizes import MAX_HORIZON, MAX_REPLICATIONS, check_integer
 from ..plain.notes import warn_of_bindings
 from ..playing.loop import MIN_LANES, guard_round
 from ..playing.unbatched import check_environment
-from ..recording.agent_log import SupportsPlainObjects, find_log, list_log_warnings, unwrap
+from ..recording.agent_log import SupportsPlainObjects, check_log_signature, find_log, unwrap
 from ..recording.identification import Answers
 from ..round_copies import list_keepers
 from ..specs import Spec
@@ -111,8 +110,9 @@ def step_through(
     check_environment(cell.environment, live_environment)
     player = cell.build_agent(live_environment, Streams(cell.seed, MIN_LANES, replication, used=1))
     check_overrides(unwrap(player))
-    for line in list_log_warnings(player):
-        warnings.warn(line, stacklevel=2)
+    check_log_signature(player)
+    for entry in (entry for entry in (*cell.environment.entries, *cell.agent.entries) if not entry.built_in):
+        check_hook_names(entry.user_class)
     return _play_rounds(live_environment, player, cell, replication)
 
 

@@ -34,10 +34,14 @@ _SYNONYMS = {
 _MIN_SIMILARITY = 0.9  # allows one missing letter in six, or one wrong letter in ten
 
 
-def list_unused_hooks(cls: object) -> list[str]:
-    """Return a warning for each method of a user's class that nothing calls, and that respells an inherited hook."""
+def check_hook_names(cls: object) -> None:
+    """Refuse a method of a user's class that nothing calls, and that respells an inherited hook.
+
+    Raises:
+        BadParameter: The inherited hook would run in place of the user's method.
+    """
     if not isinstance(cls, type):  # a factory function
-        return []
+        return
 
     owners = {name: base for base in reversed(cls.__mro__) for name in vars(base)}
     inherited = {name for base in filter(is_package_code, cls.__mro__) for name in vars(base)}
@@ -46,7 +50,6 @@ def list_unused_hooks(cls: object) -> list[str]:
         name for name in methods if name in (inherited - _HELPERS or _PLAIN_HOOKS) and callable(getattr(cls, name))
     ]
 
-    lines = []
     for name in sorted({*methods} - inherited - _ENTRY_POINTS):
         parents = cls.__mro__[cls.__mro__.index(owners[name]) + 1 :]
         spellings = {
@@ -60,8 +63,10 @@ def list_unused_hooks(cls: object) -> list[str]:
             used_names = set(_list_names(vars(owners[name])[name], set()))
             wraps_hook = hook in used_names and "super" not in used_names  # for the user's own calls
             if not wraps_hook and name not in _find_reachable_names(cls, {name}):
-                lines.append(f"{cls.__name__}.{name} is never called, so the inherited {hook} runs: override {hook}")
-    return lines
+                raise BadParameter(
+                    f"{cls.__name__}.{name} is never called, so the inherited {hook} would run: override {hook}. If "
+                    f"{name} serves another purpose, rename it _{name}"
+                )
 
 
 def _normalise(name: str) -> str:

@@ -65,7 +65,7 @@ def _stack_columns(logs: Sequence[object], is_column: dict[str, bool]) -> dict[s
     ``is_column`` keeps these decisions for later rounds. In a column, None and texts become NaN.
     """
     rows = [log for log in logs if isinstance(log, Mapping)]
-    if not rows:  # releases up to 0.5.0 never called the method, so it may serve another purpose
+    if not rows:  # the method may serve another purpose
         warnings.warn("log() of the environment adds no columns: return them as a dict, or rename it", stacklevel=1)
         return {}
 

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from ...errors import BadParameter
 from ...protocol import method
 from ..checking.used_names import can_return_value
-from ..value_copies import copy_parameters
 from .calls import find_method, format_signature, list_parameters, list_positional_names
 
 SIGNATURES = {"send": ("t",), "receive": ("t", "sender", "message")}
@@ -19,11 +17,6 @@ class Server(NamedTuple):
 
     cls: type
     parameters: tuple[str, ...]
-
-    def construct(self, view: object, parameters: Mapping[str, Any]) -> Any:
-        """Construct a server with those of the learners' parameters that it names."""
-        own = {name: value for name, value in parameters.items() if name in self.parameters}
-        return self.cls(view, **copy_parameters(own))
 
 
 class Messaging(NamedTuple):

@@ -105,8 +105,13 @@ def fit_learner_method(name: str, function: Callable[..., Any], call: Call, prob
     always = ["context", "available"]
     if problem is not None and problem.network is not None:
         always.append("observations")
-    if problem is not None and problem.context is not None and not problem.context.per_arm:
-        call = call.without({"features"} - call.required)  # a learner's arm_features
+    context = problem and problem.context
+    is_square = problem and context and context.per_arm and context.n_features == problem.n_arms
+    if is_square and "arm_features" in call.names:
+        raise UnsupportedProblem(
+            f"there are as many features as arms, so 'arm_features' of {format_signature(function)} may be read by "
+            "rows or by columns: name it context, which has shape (d, K), and for (K, d) write context.T"
+        )
     return _fit_to_problem(name, function, call, problem, always)
 
 

@@ -15,12 +15,14 @@ from typing import Any, Protocol, TypeGuard
 
 import numpy as np
 
-from ...errors import PlayError
+from ...errors import BadParameter, PlayError
 from ...interfaces import SupportsLogColumns, find_optional_methods, supports
 from ...numerics.arrays import BoolArray, FloatArray
 from ...protocol import Agent, Problem
+from ..checking.used_names import can_return_value
 from ..delays.agent import DelayedAgent
-from ..plain.calls import list_parameters
+from ..plain.calls import format_signature, list_parameters
+from ..plain.roles import is_name_for_role
 from ..wrappers.arriving_copies import ArrivingCopies
 from ..wrappers.copies import Copies
 from ..wrappers.estimates import Estimated
@@ -106,9 +108,16 @@ def _find_log(player: Agent, n_arms: int, shape: tuple[int, ...]) -> AgentLog | 
 
 
 def _logs_columns(agent: object) -> TypeGuard[SupportsLogColumns]:
-    """Return whether an agent has ``log(t)``. A method such as ``log(message)`` does not count."""
+    """Return whether an agent has ``log(t)``, or a ``log()`` with a result. A ``log(message)`` does not count."""
     log = find_optional_methods(agent, ["log"]).get("log")
-    return log is not None and [parameter.name for parameter in list_parameters(log)] == ["t"]
+    if log is None:
+        return False
+    names = [parameter.name for parameter in list_parameters(log)]
+    return names == ["t"] or (not names and _has_result(log))
+
+
+def _has_result(log: object) -> bool:
+    return inspect.ismethod(log) and can_return_value(inspect.unwrap(log.__func__))
 
 
 def has_log_columns(agent: object) -> bool:
@@ -116,17 +125,20 @@ def has_log_columns(agent: object) -> bool:
     return _logs_columns(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent)
 
 
-def list_log_warnings(player: Agent) -> list[str]:
-    """Return a warning if an agent has a method ``log`` that the engine does not call."""
+def check_log_signature(player: Agent) -> None:
+    """Raise `BadParameter` if an agent's ``log`` has a result and seems to take the round, but not as ``log(t)``."""
     agent = unwrap(player)
     if supports(agent, SupportsPlainObjects):
         agent = agent.objects_of(0)[0]
 
     log = find_optional_methods(agent, ["log"]).get("log")
-    if not inspect.ismethod(log) or _logs_columns(agent):
-        return []
-    signature = f"{type(agent).__name__}.log({', '.join(inspect.signature(log).parameters)})"
-    return [f"{signature} is ignored: to add columns to the log, it must be log(t); else rename it"]
+    if log is None or _logs_columns(agent) or not _has_result(log):
+        return
+    if any(is_name_for_role("t", parameter.name) for parameter in list_parameters(log)):
+        raise BadParameter(
+            f"{type(agent).__name__}.{format_signature(log)} would never be called: to add columns to the log, write "
+            "log(t); else rename the method"
+        )
 
 
 def _read_columns(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> Columns:
@@ -140,13 +152,17 @@ def _read_columns(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> 
     Raises:
         PlayError: The result is not a dict of numbers, or a column has the wrong shape.
     """
-    result: object = agent.log(t)
-    if result is None:  # earlier releases never called the method, which may serve another purpose
+    log: Callable[..., object] = agent.log
+    result = log(t) if list_parameters(log) else log()
+    if result is None:  # the method may serve another purpose
         name = type(agent).__name__
         warnings.warn(f"{name}.log(t) returns None, so it adds no columns: return them as a dict", stacklevel=1)
         return {}
     if not isinstance(result, Mapping) or not all(isinstance(name, str) for name in result):
-        raise PlayError("log(t) of the agent must return its columns by name, such as {'width': self.width}")
+        raise PlayError(
+            "log(t) of the agent must return its columns by name, such as {'width': self.width}. If the method serves "
+            "another purpose, rename it"
+        )
 
     columns = {}
     for name, value in result.items():

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from bandits import Policy, Problem, agent, register_agent
+from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.errors import BadParameter, BindingWarning
 
 PROBLEM = Problem(n_arms=3, reward_range=(0.0, 1.0))
@@ -56,6 +57,25 @@ def test_late_rewards_meet_their_own_choices(player, is_saved, tmp_path):
         for t in 2, 3, 1:
             policy.update(t, reward=1.0)
     assert policy.estimates().tolist() == [3, 1, 2] and len(notes) == 1
+
+
+def test_class_that_learnt_with_a_filled_synonym_goes_on_with_it(tmp_path):
+    class Short(Plain):
+        def __init__(self, K=10, seed=0):
+            super().__init__(K, seed)
+
+    register_agent("served")(Plain)
+    Policy(agent("served"), PROBLEM).save(tmp_path / "policy.npz")
+    metadata, arrays = read_policy_file(tmp_path / "policy.npz")
+    write_policy_file(tmp_path / "policy.npz", metadata | {"format": 1}, arrays)
+
+    register_agent("served")(Short)
+    with pytest.raises(BadParameter, match="name it n_arms"):
+        Policy(agent("served"), PROBLEM)
+    for _ in range(2):  # also after it was saved again
+        policy = Policy.load(tmp_path / "policy.npz")
+        assert policy.estimates().size == 3
+        policy.save(tmp_path / "policy.npz")
 
 
 def test_ambiguous_class_is_refused_only_for_a_late_reward():

@@ -195,10 +195,10 @@ def test_plain_agent_gets_directed_and_undirected_graphs_in_turn():
     assert play_actions(on_graphs(Tables, graphs=[[[0, 4], [1, 2, 4]], directed]), Reader)[0] == [4, 3] * (T // 2)
 
 
-def test_adjacency_with_a_default_stays_the_users_own():
+def test_adjacency_with_a_default_gets_the_graph():
     class Optional:
-        def select_arm(self, adjacency=3):
-            return adjacency
+        def select_arm(self, adjacency=None):
+            return adjacency[0].sum()
 
         def update(self, arm, reward):
             pass

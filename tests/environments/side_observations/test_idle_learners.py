@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Problem, Streams, environment, simulate
+from bandits.errors import BanditsError
 
 MEANS = np.array([0.2, 0.5, 0.8])
 
@@ -112,8 +113,8 @@ class Growing(Coins):
 
 
 @pytest.mark.parametrize("rule", ["by round", "after many plays"])
-def test_matrix_that_step_changes_gets_a_warning(rule):
+def test_matrix_that_step_changes_is_refused(rule):
     arms = environment("graph_feedback", of=environment(Growing, rule=rule))
 
-    with pytest.warns(UserWarning, match=r"adjacency\(\) changes"):
+    with pytest.raises(BanditsError, match=r"adjacency\(\) changes"):
         simulate(arms, "uniform", horizon=60, replications=2)

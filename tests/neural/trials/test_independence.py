@@ -85,7 +85,7 @@ def test_fixed_seed_is_reported_across_parts(bandits, tmp_path, set_seed, expect
 def test_replications_that_a_fixed_seed_makes_equal_count_as_one(tmp_path):
     start(declare_study(lambda batch: torch.rand((), generator=torch.manual_seed(42))), tmp_path, IN_PROCESS)
 
-    row = load(tmp_path).summary("loss").iloc[0]
+    row = load(tmp_path).summary(metric="loss").iloc[0]
     assert row["replications"] == 1 and np.isnan([row["low"], row["high"]]).all()
 
 

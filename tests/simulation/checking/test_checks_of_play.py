@@ -5,7 +5,7 @@ import warnings
 import numpy as np
 import pytest
 
-from bandits import agent, environment, fixed_budget, simulate
+from bandits import agent, environment, fixed_budget, register_agent, simulate
 from bandits.errors import PlayError
 
 MEANS = [0.3, 0.5, 0.4, 0.2]
@@ -55,6 +55,23 @@ def test_nan_after_the_opening_is_stored_although_its_line_has_warned_before(fau
     assert "a NaN was computed" in read_warnings(COINS, agent(Textbook, faulty_round=faulty_round))
 
 
+class RareFault(Textbook):
+    """Computes 0 / 0 in one round, and only in some replications."""
+
+    def __init__(self, n_arms, rng):
+        super().__init__(n_arms)
+        self.faulty_round = 900 * (rng.random() < 0.3)
+
+
+@pytest.mark.slow
+def test_compiled_class_gets_the_warning_of_a_nan_in_any_round():
+    register_agent("rare_fault", compiled=True)(RareFault)
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        stored = [simulate(COINS, "rare_fault", horizon=n, replications=8).cells[0].warnings for n in (899, 901)]
+    assert not stored[0] and "a NaN was computed at test_checks_of_play.py" in stored[1][0]
+    assert not any("plays in Python" in str(warning.message) for warning in caught)
+
+
 def test_long_random_delays_do_not_hide_a_later_nan():
     env = COINS.late(delay="exponential:20")
     assert "NaN" not in read_warnings(env, Textbook, horizon=200)
@@ -86,19 +103,17 @@ class Realised:
         return reward, 0.9 - reward
 
 
-class Declared(Realised):
-    regret_is_gap = False
-
-
 class Rounded(Realised):
     def step(self, arm):
         mean = (0.1, 0.05)[arm]
         return mean, 0.1 - float(np.float32(mean))
 
 
-@pytest.mark.parametrize(("env", "is_warned"), [(Realised, True), (Declared, False), (Rounded, False)])
-def test_regret_of_both_signs_names_the_declaration(env, is_warned):
-    assert ("regret_is_gap = False" in read_warnings(env, "uniform")) == is_warned
+@pytest.mark.parametrize(("env", "is_missing"), [(Realised, True), (Rounded, False)])
+def test_regret_of_both_signs_gives_no_share_of_optimal_plays(env, is_missing):
+    log = simulate(env, "uniform", horizon=60, replications=4)
+    assert set(log.to_pandas()["optimal"].isna()) == {is_missing}
+    assert "regret" in str(log) and not log.cells[0].warnings
 
 
 class Spending:

@@ -221,10 +221,20 @@ def test_lazy_indices_do_not_outlive_a_users_discount(base):
 
 
 @pytest.mark.parametrize("base", [UCB1, MOSS, IMED, ThompsonGaussian])
-def test_array_that_no_longer_follows_the_pulls_gets_a_warning(base):
+def test_array_that_no_longer_follows_the_pulls_is_refused(base):
     play(COINS, make_discounted_agent(base), compiled=False)
-    with pytest.warns(UserWarning, match="which is no longer"):
+    with pytest.raises(PlayError, match="which is no longer"):
         play(COINS, make_discounted_agent(base, "pulls"), compiled=False)
+
+
+def test_subclass_may_give_a_derived_array_a_formula_of_its_own():
+    class Greedy(UCB1):
+        def update(self, t, action, feedback):
+            super().update(t, action, feedback)
+            self.width[:] = 0.0
+
+    own, built_in = (play(COINS, player, compiled=False) for player in (agent(Greedy), agent("ucb1", c=1e-300)))
+    np.testing.assert_array_equal(own, built_in)
 
 
 def test_thinning_refuses_posteriors_that_a_subclass_has_changed():
@@ -242,14 +252,14 @@ def test_index_that_is_returned_is_refused():
 
 
 @pytest.mark.slow
-def test_formula_never_sees_zero_pulls_and_is_warned_of_nan():
+def test_formula_never_sees_zero_pulls_and_is_refused_for_nan():
     invert = numba.njit(lambda pulls: 1.0 / pulls)
 
     @index_policy
     def mine(pulls):
         return np.sqrt(invert(pulls) - 0.1)
 
-    with pytest.warns(UserWarning, match="index is NaN"):
+    with pytest.raises(PlayError, match="index is NaN"):
         play(COINS, agent(mine), compiled=False)
 
 

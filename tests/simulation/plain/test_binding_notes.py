@@ -1,4 +1,4 @@
-"""Guesses about plain classes are said once, and names that were the user's own up to release 0.6.0 stay so."""
+"""Guesses about plain classes are said once, and a user's helpers stay the user's own."""
 
 import json
 import random
@@ -67,8 +67,8 @@ def play(world, player, horizon=8, **options):
     return log.to_pandas(), [str(warning.message) for warning in caught]
 
 
-def compute_key(player, release=None, extras=()):
-    return Cell(COINS, player.pin(release), 0, (8,), 3, extras).key
+def compute_key(player):
+    return Cell(COINS, player, 0, (8,), 3).key
 
 
 # Guesses
@@ -78,7 +78,7 @@ def test_guesses_are_said_once_in_a_sweep():
     cls = type(
         "Mine",
         (),
-        {"__init__": lambda self, K, c=1.0: None, "choose": lambda self: 2, "update": lambda self, arm, payoff=0: None},
+        {"__init__": lambda self, K, c=1.0: None, "choose": lambda self: 2, "update": lambda self, arm, payoff: None},
     )
 
     _, notes = play([COINS, environment("gaussian", means=[0, 1, 2])], [agent(cls, c=c) for c in (1.0, 2.0)])
@@ -89,7 +89,7 @@ def test_guesses_are_said_once_in_a_sweep():
 
 @pytest.mark.parametrize(
     ("signature", "gets_round"),
-    [("epsilon=0.1", False), ("c=1", False), ("step=0.1", False), ("greedy=False", False), ("n=0", True), ("n", True)],
+    [("epsilon=0.1", False), ("c=1", False), ("step=0.1", False), ("greedy=False", False), ("n", True)],
 )
 def test_option_of_a_learner_is_no_round(signature, gets_round):
     name = signature.partition("=")[0]
@@ -101,7 +101,7 @@ def test_option_of_a_learner_is_no_round(signature, gets_round):
     assert [f"'{name}' as t" in note for note in notes] == [True] * gets_round
 
 
-def test_learner_of_0_6_gets_its_arguments_by_position():
+def test_learner_gets_its_arguments_by_position():
     seen = []
     methods = {
         "act": lambda self, t, obs: 2 if obs is None else 0,
@@ -140,19 +140,9 @@ def test_horizon_that_the_user_sets_stays_a_parameter_with_its_key():
         rows, notes = play(COINS, agent(timed, **given))
         rounds[given.get("horizon")] = rows["regret"][0] / 0.625
         assert ["pass horizon=20" in note for note in notes] == [True] * (not given)
-        assert (compute_key(agent(timed, **given)) == compute_key(agent(timed, **given), "0.7.0")) == bool(given)
 
     assert rounds == {None: 2, 20: 5, 12: 3}
-
-
-def test_overridden_default_and_reset_warn_only_without_a_pin():
-    timed = make_timed(reset=lambda self: None)
-
-    default_note, reset_note = play(COINS, agent(timed))[1]
-
-    assert "not its default 20" in default_note
-    assert "calls reset()" in reset_note
-    assert play(COINS, agent(timed), release="0.8.0")[1] == []
+    assert compute_key(agent(timed)) != compute_key(agent(timed, horizon=20))
 
 
 def test_default_of_none_and_own_call_of_reset_need_no_warning():
@@ -165,13 +155,13 @@ def test_default_of_none_and_own_call_of_reset_need_no_warning():
     assert play(COINS, agent(Tidy))[1] == []
 
 
-@pytest.mark.parametrize(("is_helper", "release", "n_calls"), [(False, None, 1), (False, "0.7.0", 0), (True, None, 0)])
-def test_reset_follows_n_arms_and_rng_unless_it_is_a_helper(is_helper, release, n_calls):
+@pytest.mark.parametrize(("is_helper", "n_calls"), [(False, 1), (True, 0)])
+def test_reset_follows_n_arms_and_rng_unless_it_is_a_helper(is_helper, n_calls):
     calls = []
     helper = {"restart": lambda self: self.reset()} if is_helper else {}
     cls = extend(Agent, __init__=lambda self, n_arms, rng: None, reset=lambda self: calls.append(1), **helper)
 
-    agent(cls).pin(release).build(Problem(n_arms=3), Streams(0, 1))
+    agent(cls).build(Problem(n_arms=3), Streams(0, 1))
 
     assert len(calls) == n_calls
 
@@ -206,10 +196,8 @@ def test_helper_answer_ends_no_replication(base, world, name):
 def test_answer_with_both_readings_gets_a_question():
     both = extend(Agent, answer=lambda self, t: 1 if t == 5 else -1, select_arm=lambda self, t: abs(self.answer(t)))
 
-    with pytest.raises(BadParameter, match=r'rename the method, or pin release="0\.6\.0".*release="0\.7\.0"'):
+    with pytest.raises(BadParameter, match="For a helper, rename the method"):
         play(COINS, both)
-    assert play(COINS, both, release="0.7.0")[0]["samples"].tolist() == [5] * 3
-    assert "samples" not in play(COINS, both, release="0.6.0")[0]
 
 
 def test_tables_say_that_answers_ended_replications():
@@ -237,8 +225,6 @@ def test_trace_leaves_the_plays_of_a_helper_propensities_alone(propensities, is_
     np.testing.assert_equal(
         traced["propensity"].tolist(), [[0, 0.25, 0.75][a] if is_known else np.nan for a in traced["action"]]
     )
-    assert compute_key(agent(cls)) == compute_key(agent(cls), "0.7.0")
-    assert compute_key(agent(cls), extras=("trace",)) != compute_key(agent(cls), "0.7.0", ("trace",))
 
 
 @pytest.mark.parametrize(
@@ -301,7 +287,6 @@ def test_cell_records_its_binding():
     (row,), _ = study.describe(study.cells())
 
     assert json.loads(row["bindings"])["mine"]["__init__"] == "n_arms, rng, horizon"
-    assert json.loads(row["agent_versions"]) == {"binding of mine": 8, "mine": 1}
 
 
 def test_plain_classes_can_be_part_of_the_package():

@@ -5,6 +5,7 @@ import warnings
 import pytest
 
 from bandits import environment, simulate
+from bandits.errors import BadParameter
 
 
 class Pair:
@@ -17,7 +18,10 @@ class Pair:
 
 class WithoutStar(Pair):
     def __init__(self, window=1, delay=0, batch_every=1, missing=0.0):
-        pass
+        self.values = {"window": window, "delay": delay, "batch_every": batch_every, "missing": missing}
+
+    def log(self):
+        return self.values
 
 
 class WithStar(Pair):
@@ -50,20 +54,15 @@ def list_warnings(env):
 
 
 @pytest.mark.parametrize(("name", "value"), [("window", 3), ("delay", 2), ("batch_every", 2), ("missing", 0.1)])
-def test_parameter_that_the_engine_takes_is_named(name, value):
-    (line,) = list_warnings(environment(WithoutStar, **{name: value}))
-    assert f"put a * before '{name}'" in line
+def test_parameter_with_the_name_of_a_delay_reaches_its_class(name, value):
+    env = environment(WithoutStar, **{name: value})
+    assert env.arrivals is None
+    assert set(simulate(env, "ucb1", horizon=20, replications=2).to_pandas()[name]) == {value}
 
 
-def test_parameter_is_named_inside_a_layer():
-    inner = environment(WithoutStar, delay=2)
-    assert any("* before 'delay'" in line for line in list_warnings(environment("multi_agent", of=inner, n_learners=2)))
-
-
-@pytest.mark.parametrize(("given", "shown"), [({}, 1000), ({"horizon": 10}, 10)])
-def test_horizon_other_than_that_of_the_run_is_named(given, shown):
-    (line,) = list_warnings(environment(OwnHorizon, **given))
-    assert f"horizon={shown}, but the run has 20 rounds" in line
+def test_horizon_that_nobody_has_set_is_refused():
+    with pytest.raises(BadParameter, match="horizon=1000 by default, but the run has 20 rounds"):
+        list_warnings(environment("multi_agent", of=environment(OwnHorizon), n_learners=2))
 
 
 @pytest.mark.parametrize(
@@ -74,6 +73,7 @@ def test_horizon_other_than_that_of_the_run_is_named(given, shown):
         (WithStar, {"delay": 3}),
         (Required, {"delay": 3}),
         (OwnHorizon, {"horizon": 20}),
+        (OwnHorizon, {"horizon": 1000}),
         (OwnHorizon, {"horizon": None}),
         (Told, {}),
         (Limited, {}),

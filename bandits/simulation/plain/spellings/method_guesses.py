@@ -19,14 +19,14 @@ from ..calls import (
     takes_unnamed,
 )
 from ..messaging import can_send
-from ..offers import CONTEXT_ROLES, EXTRA
+from ..offers import CONTEXT_ROLES, EXTRA, UNLISTED_ROLES
 from ..roles import (
     METHOD_SYNONYMS,
     ROLES,
     is_name_for_role,
     list_roles,
 )
-from .synonyms import HYPERPARAMETER, Roles, expand_parameters, match_synonyms
+from .synonyms import Roles, expand_parameters, match_synonyms
 
 _CONTROL_THEORY = {"k": "t", "u": "arm"}  # the roles in step(k, u)
 
@@ -49,15 +49,14 @@ def guess_method_call(offer: Offer, reader: MethodReader) -> Call:
     """
     key, function, order, named_roles, known = offer
     if reader.form == "learner":
-        return _restore_listed(_guess_learner_call(offer, reader), function, order)
+        return _restore_listed(_guess_learner_call(offer, reader), function, (*order, *named_roles))
     if reader.form == "environment":
         return _restore_listed(_guess_environment_call(function, order, known), function, ("t", *order))
 
-    call = guess_call(function, order, named_roles, known)
+    call = _restore_listed(guess_call(function, order, named_roles, known), function, (*order, *named_roles))
     if key != "update":
         return call
 
-    call = _restore_listed(call, function, order)
     if reader.problem is not None:
         takes_context = not CONTEXT_ROLES.isdisjoint(reader.methods["act"].call.names)
         _check_update_names(function, call, reader.problem, takes_context)
@@ -128,7 +127,11 @@ def _restore_listed(guess: Call, function: Callable[..., Any], order: Sequence[s
     roles = {name: role for role, name in guess.names.items()}
     for parameter in parameters:
         name = parameter.name
-        if name in order and name not in guess.required and not roles.get(name, "").startswith(EXTRA):
+        if (
+            name in order
+            and name not in (*guess.required, *UNLISTED_ROLES)
+            and not roles.get(name, "").startswith(EXTRA)
+        ):
             roles = {other: role for other, role in roles.items() if role != name} | {name: name}
     return Call.of(parameters, roles)
 
@@ -138,8 +141,7 @@ def _guess_environment_call(function: Callable[..., Any], order: Sequence[str], 
     positional = select_positional(expand_parameters(function, order))
     if sum(is_required(p) for p in positional if p.name not in known) > len(order):
         order = ("t", *order)
-    call = guess_call(function, order, ("t",), known)
-    return call if call.names.get("t") == "t" else call.without({"t"} - call.required)
+    return guess_call(function, order, ("t",), known)
 
 
 def _guess_learner_call(offer: Offer, reader: MethodReader) -> Call:
@@ -151,9 +153,12 @@ def _guess_learner_call(offer: Offer, reader: MethodReader) -> Call:
     function, order = offer.function, offer.order
     parameters = [p for p in expand_parameters(function, order) if p.name not in offer.known]
     words = [p for p in parameters if len(p.name) > 1 or p.name == "t"]
-    roles = match_synonyms(words, [*order, *offer.named_roles])
+    named_roles = [role for role in offer.named_roles if role not in ("features", "loss")]
+    roles = match_synonyms(words, [*order, *named_roles])
+    if offer.key == "act" and "context" not in roles.values():  # as for an agent, the x of act(x) is no round
+        roles |= dict.fromkeys(match_synonyms(parameters, ["features"]), "context")
 
-    # Releases up to 0.6.0 passed the first arguments by position, so they stay there unless words say otherwise.
+    # The first arguments have the roles of their positions, unless words say otherwise.
     by_position = dict(zip((p.name for p in select_positional(parameters)), order, strict=False))
     has_all_positions = len(by_position) == len(order)
     may_be_positional = can_send(reader.holder) and has_all_positions
@@ -161,14 +166,24 @@ def _guess_learner_call(offer: Offer, reader: MethodReader) -> Call:
     if not has_all_positions or any(roles.get(word, role) != role for word, role in by_position.items()):
         leading = match_synonyms(parameters, order)
         lacks_play = any(role not in leading.values() for role in order if role != "t")
-        is_misplaced = any(name != role and name in list_roles("update") for name, role in by_position.items())
+        is_misplaced = any(
+            name != role and (name in list_roles("update") or roles.get(name) == "context")
+            for name, role in by_position.items()
+        )
         if may_be_positional and lacks_play and not is_misplaced:
             leading = by_position
     known = {**offer.known, **{word: role for word, role in roles.items() if role not in order}, **leading}
 
+    has_context = reader.problem is None or reader.problem.context is not None
+    first = next(iter(by_position), "context")
+    if not has_context and known.get(first) == "context" != first and is_required(parameters[0]):
+        raise UnsupportedProblem(
+            f"'{first}' of {format_signature(function)} needs a context, but the environment has none. For the round, "
+            "name it t"
+        )
+
     unknown = next((p.name for p in parameters if is_required(p) and p.name not in known), None)
     if unknown and "context" not in known.values():
-        has_context = reader.problem is None or reader.problem.context is not None
         name_in_act = reader.methods["act"].call.names.get("context") if offer.key == "update" else None
         is_usual = unknown == name_in_act or is_name_for_role("features", unknown)
         if not has_context and not is_usual and not (may_be_positional and leading == by_position):
@@ -178,23 +193,7 @@ def _guess_learner_call(offer: Offer, reader: MethodReader) -> Call:
             )
         known[unknown] = "context"
 
-    call = guess_call(function, order, offer.named_roles, known)
-    if "t" in call.names and not _may_be_round(call.names["t"], parameters):
-        return call.without(["t"])
-    return call
-
-
-def _may_be_round(name: str, parameters: Sequence[Parameter]) -> bool:
-    """Return whether a learner's parameter may be the round, and not an option such as ``epsilon=0.1``."""
-    position, parameter = next((i, p) for i, p in enumerate(parameters) if p.name == name)
-    default = parameter.default
-    if name == "t" or is_required(parameter):
-        return True
-    if is_name_for_role("t", name):  # but step=0.1 is a step size
-        return default is None or (isinstance(default, int | float) and default in (-1, 0, 1))
-    placeholders = (-1, 0, 1) if position == 0 else (0,)
-    is_placeholder = default is None or (type(default) is int and default in placeholders)
-    return is_placeholder and not HYPERPARAMETER.fullmatch(name)
+    return guess_call(function, order, named_roles, known)
 
 
 def _check_update_names(function: Callable[..., Any], call: Call, problem: Problem, takes_context: bool) -> None:

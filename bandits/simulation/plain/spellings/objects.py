@@ -12,6 +12,7 @@ from ..offers import list_unoffered_roles
 from ..problems import read_problem, split_problem
 from .classes import Reading
 from .decisions import list_ignored_hooks, list_notes
+from .defaults import check_constructor_defaults
 from .dimension_guesses import decide_dimension, refuse_unused_features
 from .own_names import (
     check_helper_answer,
@@ -33,7 +34,7 @@ def read_object(
     parameters: Mapping[str, Any] = {},
     start: Start = lambda reading, problem: None,
 ) -> Reading:
-    """Return the reading of an adapter's first object, and report each guess and exception.
+    """Return the reading of an adapter's first object, and report each guess.
 
     Args:
         reading: The reading of the class.
@@ -47,6 +48,8 @@ def read_object(
         BadParameter: The meaning of a name is unknown or in doubt, or a method is missing.
         UnsupportedProblem: The object needs a value that the problem does not offer.
     """
+    if problem is None:
+        check_constructor_defaults(reading.make, reading.constructor, None)
     if reading.form == "environment":
         return _read_environment(reading, construct, start)
     if problem is not None:
@@ -62,6 +65,7 @@ def _read_player(
     reading: Reading, construct: Construct, start: Start, problem: Problem, parameters: Mapping[str, Any]
 ) -> Reading:
     """Read the first object of an agent or learner."""
+    check_constructor_defaults(reading.make, reading.constructor, problem)
     first_problem = None  # that of the first lane, if n_features has another spelling
     if reading.constructor.call.names.get("n_features", "n_features") != "n_features":
         first_problem = split_problem(problem, 1)[0]

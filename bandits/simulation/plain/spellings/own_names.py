@@ -1,7 +1,6 @@
-"""Names with two released meanings: up to 0.6.0 they were the user's own, and in 0.7.0 the engine took them.
+"""Names with two meanings: a user's helper may have the name of an optional method.
 
-Programs of both releases must stay right. So a method that its class calls counts as a helper, and a class that works
-in both readings gets a question. No further name will need this module: see CONTRIBUTING.md.
+A method that its class calls counts as a helper, and a class that works in both readings gets a question.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from ...checking.used_names import is_own_helper
 from ..calls import find_method, format_signature, list_parameters
 from ..roles import HOOKS, Form
 
-# Methods that no run of 0.6.0 has called, so a call from there makes no method a helper
+# Methods that are not part of a plain round, so a call from there makes no method a helper
 _NOT_IN_PLAY = ("__repr__", "__str__", "leading", "estimate", "estimate_rewards", "played")
 
 
@@ -31,7 +30,7 @@ def is_helper(holder: object, name: str, roles: Collection[str]) -> bool:
 
 
 def has_helper_answer(holder: object, form: Form) -> bool:
-    """Return whether an agent or learner has an ``answer()`` that release 0.7.0 would call, and that is a helper."""
+    """Return whether an agent or learner has an ``answer()`` of the optional method's form that is a helper."""
     function = find_method(holder, "answer")
     if function is None or "answer" not in HOOKS.get(form, ()) or any(p.name != "t" for p in list_parameters(function)):
         return False

@@ -1,0 +1,109 @@
+"""Arguments that have a default, and that a synonym or a position would give a role. These keep their defaults.
+
+Where the default looks like a placeholder for the run's value, the class has two readings, and is refused.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextvars import ContextVar
+from inspect import Parameter
+from typing import Any
+
+from ....errors import BadParameter
+from ....protocol import Problem, method
+from ..calls import Call, format_signature, is_required, list_parameters
+from ..notes import LISTED_NAMES, report
+from ..offers import CONTEXT_ROLES, EXTRA, is_returned
+from ..roles import ALIASES, ROLES, is_name_for_role
+from .constructors import ConstructorReading
+from .synonyms import HYPERPARAMETER
+
+_SHORTEST_HORIZON = 100  # a smaller T may be a temperature
+
+# True for the agent of a saved policy whose class has learnt with such arguments filled
+fills_synonyms: ContextVar[bool] = ContextVar("fills_synonyms", default=False)
+
+
+def keep_method_defaults(call: Call, function: Callable[..., Any], problem: Problem | None) -> Call:
+    """Return a guessed call without the guesses for parameters that have a default.
+
+    Raises:
+        BadParameter: Such a parameter may be meant to get a value that the problem offers.
+    """
+    roles = {name: role for role, name in call.names.items()}
+    for parameter in list_parameters(function):
+        name = parameter.name
+        role = roles.get(name, name)
+        if is_required(parameter) or role in (name, ALIASES.get(name), EXTRA + name):
+            continue
+        if fills_synonyms.get() and role != "t":
+            continue
+
+        call = call.without([role])
+        if problem is None or not _is_offered(role, problem) or fills_synonyms.get():
+            continue
+        is_in_doubt = _is_placeholder(parameter, role)
+        if is_in_doubt or (role != "t" and name not in ROLES):  # any option may stand first
+            _explain_default(function, parameter, role, is_in_doubt, "put it after a *")
+    return call
+
+
+def _is_placeholder(parameter: Parameter, role: str) -> bool:
+    """Return whether the default of a method's parameter may only stand in for a value that the caller passes."""
+    name, default = parameter.name, parameter.default
+    if HYPERPARAMETER.fullmatch(name) or type(default) not in (int, float, type(None)):
+        return False
+    if not is_name_for_role(role, name):  # only its position speaks for the role
+        return default == 0
+    return default in (None, 0) or (len(name) > 1 and default in (-1, 1))
+
+
+def check_constructor_defaults(
+    make: Callable[..., Any], constructor: ConstructorReading, problem: Problem | None
+) -> None:
+    """Report each parameter that keeps its default although it might stand for a value of the run, or refuse it.
+
+    Raises:
+        BadParameter: The parameter may be meant to get the number of arms, rounds or features.
+    """
+    counts = constructor.call.names.keys() & {"n_arms", "n_features", "problem"}
+    has_no_count = not counts and not method(make, "initialize")
+    for parameter in constructor.parameters:
+        role = constructor.unfilled.get(parameter.name)
+        if role == "n_features" and has_no_count and problem is not None and problem.context is None:
+            role = "n_arms"  # a d may be the length of a vector over the arms
+        if role is None or (problem is not None and not _is_offered(role, problem)):
+            continue
+
+        is_in_doubt = role not in ("seed", "rng")
+        if role == "n_arms" and parameter.name in ("k", "n", "N"):  # as for nearest neighbours
+            is_in_doubt = has_no_count
+        elif role == "horizon" and len(parameter.name) == 1 and parameter.default is not None:
+            is_in_doubt = parameter.default >= _SHORTEST_HORIZON
+        _explain_default(make, parameter, role, is_in_doubt, f"pass {parameter.name}={parameter.default!r:.40}")
+
+
+def _explain_default(
+    function: Callable[..., Any], parameter: Parameter, role: str, is_in_doubt: bool, own: str
+) -> None:
+    """Refuse a parameter that is in doubt, and report any other. After a ``*``, a parameter is the user's own."""
+    subject = f"'{parameter.name}' of {format_signature(function)}"
+    listed = LISTED_NAMES.get(role, role)
+    if is_in_doubt and parameter.kind is not parameter.KEYWORD_ONLY:
+        raise BadParameter(
+            f"{subject} has a default, so it may be the run's {listed} or your own value. For the first, name it "
+            f"{listed}; for the second, {own}"
+        )
+    report([f"{subject} keeps its default {parameter.default!r:.40}. For the run's {listed}, name it {listed}"])
+
+
+def _is_offered(role: str, problem: Problem) -> bool:
+    if role in CONTEXT_ROLES or role == "n_features":
+        return problem.context is not None
+    if role in ("available", "absent"):
+        return problem.absent is not None
+    if role in ("observations", "costs"):
+        return is_returned(role, problem)
+    offers = {"adjacency": problem.has_side_observations, "horizon": problem.horizon is not None, "loss": False}
+    return offers.get(role, True)
