@@ -29,7 +29,7 @@ def migrate_policy(metadata: Mapping[str, Any], state: Mapping[str, Any]) -> tup
     """Return the metadata and the state of a policy in the present format."""
     metadata, state = dict(metadata), dict(state)
     if metadata["format"] == 1:
-        metadata = _add_defaults(_mark_scratch(_list_versions(metadata)), state)
+        metadata = _add_defaults(_mark_synonyms(_mark_scratch(_list_versions(metadata))), state)
         for step in _STATE_STEPS:
             state = step(state, metadata)
     return metadata | {"format": FORMAT, "agent": _drop_pins(metadata["agent"])}, state
@@ -50,6 +50,11 @@ def _list_versions(metadata: Metadata) -> Metadata:
 def _mark_scratch(metadata: Metadata) -> Metadata:
     """Mark a file of 0.3.0 or earlier, which also holds attributes that the agent has not learnt."""
     return metadata | {"has_scratch": is_before(metadata["version"], "0.4.0")}
+
+
+def _mark_synonyms(metadata: Metadata) -> Metadata:
+    """Mark that a plain class has learnt with the run's values in synonyms that have a default, such as ``K=10``."""
+    return metadata | {"fills_synonyms": True}
 
 
 def _add_defaults(metadata: Metadata, state: State) -> Metadata:
