@@ -65,11 +65,7 @@ def list_renamed_keys(cells: Sequence[Any]) -> dict[str, str]:
 
 
 def find_stored_keys(cells: Sequence[AnyCell], experiment: Declaration, folder: RunFolder) -> dict[str, str]:
-    """Return the stored key of each cell that a folder has under another key, by the cell's own key.
-
-    A stored cell without results keeps its key only if no version of the engine concerns it. Otherwise no replay could
-    show that the key still stands for the same numbers.
-    """
+    """Return the stored key of each cell that a folder has under another key, by the cell's own key."""
     try:
         stored = {row["cell"]: row for row in list_rows(folder.cells())}
     except RunFolderError:  # only the keys of the log are left
@@ -90,10 +86,18 @@ def find_stored_keys(cells: Sequence[AnyCell], experiment: Declaration, folder: 
         taken = set(keys.values())
         rows = [row for row in unplanned if row["declaration_key"] is None and row["cell"] not in taken]
         keys |= _match_rows([cell for cell in unstored if cell.key not in keys], rows, record)
+    return keys
 
+
+def list_unplayed_keys(cells: Sequence[Any], folder: RunFolder) -> dict[str, str]:
+    """Return the own key of each cell that must give up its stored key before it plays, by that stored key.
+
+    Such a cell has no results, so no replay can show that the engine still gives the numbers of the stored key.
+    """
     logged = folder.logged_cells()
-    engine_free = {cell.key for cell in unstored if cell.key == cell.declaration_key}
-    return {key: stored_key for key, stored_key in keys.items() if stored_key in logged or key in engine_free}
+    renamed = [cell for cell in cells if getattr(cell, "stored_key", None) and cell.key not in logged]
+    own_keys = {cell.key: (replace(cell, stored_key=None).key, cell.declaration_key) for cell in renamed}
+    return {stored_key: key for stored_key, (key, declaration_key) in own_keys.items() if key != declaration_key}
 
 
 def _list_shared_fields(record: RunRecord) -> tuple[object, ...]:

@@ -1,6 +1,7 @@
 """Run folders of format 1 open whole, and those of 0.19.0 go on under their keys."""
 
 import json
+import shutil
 from pathlib import Path
 
 import pyarrow.parquet as pq
@@ -78,6 +79,18 @@ def test_resume_adds_replications_except_to_a_misread_cell(study, bandits):
     assert summary["replications"].tolist() == [2 if name == "ragged" else 4 for name in summary["environment"]]
     assert "bandits 0.19.0 (commit c09688e8)" in " ".join((resumed.out + resumed.err).split())
     assert [finding.ok for finding in verify(STORED, 2)] == ["ragged" not in pair for pair in before]
+
+
+def test_unplayed_cell_resumes_under_the_key_of_the_present_binding(study, bandits):
+    forget_plugins(STORED)
+    before = list_keys(STORED)
+    for pair in (("coins", "cycling"), ("team", "isolated_ucb")):
+        shutil.rmtree(f"{STORED}/log/cell={before[pair]}")
+
+    assert bandits("resume", STORED, "--pdb").code == 0
+
+    assert list_keys(STORED) == before | {("coins", "cycling"): study.cells()[0].key}
+    assert set(load(STORED).summary()["replications"]) == {2}
 
 
 def test_no_new_cell_is_pooled_with_one_of_another_reading_or_binding(study):
