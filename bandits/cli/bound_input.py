@@ -13,7 +13,7 @@ from ..io.graphs.graph import Nodes
 from ..io.graphs.read import read_graph
 from ..io.tables.cells import is_word
 from ..io.tables.labelled_numbers import read_column, read_rows
-from ..io.tables.matrices import make_square_matrix, read_cells
+from ..io.tables.matrices import labels_nodes, make_square_matrix, read_cells
 from ..labels.alignment import align
 from ..labels.axes import ARM
 from ..labels.frames import is_identifier_heading
@@ -120,7 +120,7 @@ def _read_noise(text: str, n_arms: int) -> Any:
 def _holds_matrix(file: str, n_arms: int) -> bool:
     """Return whether a file of noise levels has several rows and columns of them, beside any names of the arms."""
     table = read_cells(file, "--sigma", n_arms)
-    if table.labels_nodes:
+    if labels_nodes(table):
         return True
     if len(table.lines) == 1 or any(map(is_identifier_heading, (table.header or ())[:1])):
         return False

@@ -20,6 +20,8 @@ PARAMETER_HEADINGS = {
     "low": {"low"},
     "high": {"high"},
 }
+# Whole headings of means, in a table in which no heading has one of the words above
+_RATE_NAME = re.compile(r"(?:(?:conversion|click|click through|success) )?(?:rate|probability)|ctr|cvr|rewards?")
 
 
 def split_name(name: str) -> list[str]:
@@ -35,20 +37,25 @@ def normalise_heading(name: object) -> str:
 def find_columns(header: Sequence[str] | None, parameter: str) -> list[int]:
     """Return the columns that are named after a parameter."""
     words = PARAMETER_HEADINGS.get(parameter, set())
-    return [c for c, heading in enumerate(header or ()) if words & set(normalise_heading(heading).split())]
+    headings = [*map(normalise_heading, header or ())]
+    columns = [c for c, heading in enumerate(headings) if words & set(heading.split())]
+    if parameter == "means" and not columns:
+        return [c for c, heading in enumerate(headings) if _RATE_NAME.fullmatch(heading)]
+    return columns
 
 
 def find_column_of_means(header: Sequence[str]) -> int | None:
     """Return the column of means in a table that describes one bandit; None if each column may be an arm.
 
-    That is the only column beside any noise levels, or the one called "mean". A longer heading, such as "mean reward",
-    counts only beside noise levels: "mean reversion" may be an arm.
+    That is the only column beside any noise levels, or the one called "mean" or "rate". A longer heading, such as
+    "mean reward", counts only beside noise levels: "mean reversion" may be an arm.
     """
     means = find_columns(header, "means")
     noise = find_columns(header, "sigma")
     if len(header) == 1:
         return 0
-    if len(means) == 1 and (noise or normalise_heading(header[means[0]]) in PARAMETER_HEADINGS["means"]):
+    heading = normalise_heading(header[means[0]]) if len(means) == 1 else ""
+    if heading and (noise or heading in PARAMETER_HEADINGS["means"] or _RATE_NAME.fullmatch(heading)):
         return means[0]
     if len(header) == 2 and normalise_heading(header[1]) in PARAMETER_HEADINGS["sigma"]:
         return 0

@@ -68,6 +68,8 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     if names is None and "of" in arguments and (hasattr(probabilities, "columns") or is_graph_source(probabilities)):
         names = find_arm_labels(arguments["of"])
         n_arms = _count_inner_arms(arguments)
+    if labels is None and "of" in arguments and arguments.get("arm_names") is not None:
+        labels = find_arm_labels(arguments["of"])
     return follow_labels(store_edge_probability(arguments, names, n_arms), labels)
 
 

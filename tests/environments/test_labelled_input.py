@@ -228,7 +228,6 @@ def test_tree_may_be_a_graph(tree):
 @pytest.mark.parametrize("graph", ["cycle", nx.path_graph(4), nx.path_graph("dbac")])
 @pytest.mark.parametrize(("name", "parameter", "value"), [("gaussian", "means", MEANS), ("arms", "data", SAMPLES)])
 def test_labels_are_in_no_key_and_no_label(graph, name, parameter, value):
-    """Cells of release 0.7.0, which dropped these labels, keep their keys."""
     named = environment("graph_feedback", of=environment(name, **{parameter: value}), graph=graph)
     plain = environment("graph_feedback", of=environment("gaussian", means=MEANS.tolist()), graph=graph)
 
@@ -239,13 +238,10 @@ def test_labels_are_in_no_key_and_no_label(graph, name, parameter, value):
         assert are_equal_declarations(named.as_json(), plain.as_json())
 
 
-def test_stored_graph_on_columns_in_another_order_keeps_its_edges_with_a_note():
-    """Release 0.7.0 stored such a layer, and matched by position. Its key must keep its numbers."""
-    of = environment("arms", data=SAMPLES).as_json()
-    stored = {"name": "graph_feedback", "parameters": {"of": of, "graph": [[0, 1]], "arm_names": list("abcd")}}
+def test_graph_whose_nodes_have_another_order_than_the_columns_is_matched_by_name():
+    spec = environment("graph_feedback", of=environment("arms", data=SAMPLES), graph=[[0, 1]], arm_names=list("abcd"))
 
-    with pytest.warns(UserWarning, match="nodes and columns are matched by position"):
-        assert list_edges(Spec.from_json("environment", json.loads(json.dumps(stored)))) == [(0, 1)]
+    assert list_edges(Spec.from_json("environment", json.loads(json.dumps(spec.as_json())))) == [(1, 2)]
 
 
 def test_subclass_gets_aligned_series_and_its_own_dict():

@@ -112,7 +112,7 @@ def test_override_may_name_a_file(folder):
 BAD_FILES = {
     "missing": (None, "cannot read noise.csv: No such file or directory"),
     "text": ("1,1,1\n\n1,one,1\n1,1,1\n", "noise.csv: row 3, column 2: 'one' is not a number"),
-    "short header": ("a,b\n1,1,1\n1,1,1\n1,1,1\n", "row 1, column 1: 'a' is not a number"),
+    "short header": ("a,b\n1,1,1\n1,1,1\n1,1,1\n", "Add the missing heading"),
     "not square": ("1,1,1\n1,1,1\n", "noise.csv: row 1 of 2 has 3 entries, expected a K x K matrix"),
     "ragged": ("1,1,1\n1,1\n1,1,1\n", "noise.csv: row 2 of 3 has 2 entries, expected a K x K matrix"),
     "empty": ("\n", "noise.csv holds no numbers"),

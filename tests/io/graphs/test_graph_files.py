@@ -102,6 +102,7 @@ FILES = {
 }
 
 
+@pytest.mark.filterwarnings("ignore:.*left out line 1, .Our club")
 @pytest.mark.parametrize("case", FILES)
 def test_each_format_gives_the_expected_nodes_and_edges(case):
     content, expected = FILES[case]

@@ -69,8 +69,8 @@ NAMED_MEANS = {
     "title": ("Trees,\n\narm,mean\noak,0.25\nash,1200\nyew,-3.5\n", "left out line 1, 'Trees'"),
     "units": ("arm,mean\n,(kg)\noak,0.25\nash,1200\nyew,-3.5\n", "left out line 2"),
     "total": ("arm,mean\noak,0.25\nash,1200\nyew,-3.5\nTotal,1196.75\nSource: us\n", "left out line 5, 'Total'"),
-    "total first": ("arm,mean\nSumme,1197\noak,0.25\nash,1200\nyew,-3.5\n", "left out 'Summe'"),
-    "average": ("arm,mean\noak,0.25\nash,1200\nyew,-3.5\nAverage,398.9\n", "left out 'Average'"),
+    "total first": ("arm,mean\nSumme,1197\noak,0.25\nash,1200\nyew,-3.5\n", "left out line 2, 'Summe'"),
+    "average": ("arm,mean\noak,0.25\nash,1200\nyew,-3.5\nAverage,398.9\n", "left out line 5, 'Average'"),
 }
 UNNAMED_MEANS = {
     "row": ("0.25,1200,-3.5\n", None),
@@ -104,7 +104,13 @@ def test_unnamed_means_are_read_in_every_form(form):
         ("arm;mean\na;1.200\nb;950\n", "row 2, column 2: '1.200' may be 1.2 or 1200"),
         ("arm;mean\na;1.200\nb;0.5\nc;0,5\n", "'1.200' may be 1.2 or 1200"),
         ("arm,mean\na,1.2 k\nb,950\n", "different units"),
-        ("arm,clicks,rate\na,3,0.5\nb,4,0.2\n", "columns 'clicks', 'rate': which has the means?"),
+        ("arm,clicks,share\na,3,0.5\nb,4,0.2\n", "columns 'clicks', 'share': which has the means?"),
+        ("clicks,visitors\n3,100\n7,300\n", "columns 'clicks', 'visitors': which has the means?"),
+        ("0.04,100\n0.05,300\n", "Add a header that calls one column 'means'"),
+        ("1.200;2.500;1.700\n", "'1.200' may be 1.2 or 1200"),
+        ("arm,mean\na,0.1\nb,0.5\nAverage,0.4\n", "'Average' is not the sum or the mean"),
+        ("arm,mean\nShell,0.2\nEni,0.3\nTotal,0.9\n", "'Total' is not the sum or the mean"),
+        ("arm,mean\noak,0.2\n#ash,0.3\nyew,0.9\n", "may be a comment or a row"),
         ("id,name,mean\n7,a,0.5\n3,b,0.2\n", "'id' and 'name' may both name the rows"),
         ("arm,mean\na,0.5\nb,0.2\na,0.1\n", "several rows for 'a'"),
         ("3,5\n0,7\n1,2\n", "With decimal commas, add a header"),
@@ -127,8 +133,9 @@ def test_first_row_0_is_a_header_if_the_number_of_arms_says_so():
 
     assert read_column(file, "low", 2).to_series() == [0.5, 1]
     assert read_column(file, "low", 3).to_series() == [0, 0.5, 1]
-    with pytest.warns(UserWarning, match="the first row is read as numbers"):
-        assert read_column(file, "means").to_series() == [0, 0.5, 1]
+    with pytest.raises(ValueError, match="may be the header that pandas writes"):
+        read_column(file, "means")
+    assert read_column(save("0.0\n0.5\n1.0\n"), "means").to_series() == [0, 0.5, 1]
 
 
 def test_total_stays_an_arm_if_the_graph_has_that_node():
@@ -176,9 +183,10 @@ def test_names_and_row_numbers_are_no_positions(content):
     assert read_rows(save(content), "positions", 3).rows == PLACES.to_numpy().tolist()
 
 
-def test_column_that_counts_the_rows_without_a_heading_stays_with_a_note():
-    with pytest.warns(UserWarning, match="first column counts the rows"):
-        assert read_rows(save("1,1\n2,4\n3,9\n"), "features").rows == [[1, 1], [2, 4], [3, 9]]
+def test_column_that_counts_the_rows_without_a_heading_is_refused():
+    with pytest.raises(ValueError, match="first column may number the rows"):
+        read_rows(save("1,1\n2,4\n3,9\n"), "features")
+    assert read_rows(save("x,square\n1,1\n2,4\n3,9\n"), "features").rows == [[1, 1], [2, 4], [3, 9]]
 
 
 def test_means_of_several_bandits_lose_their_numbers_and_totals():
@@ -257,5 +265,6 @@ def test_edge_between_names_above_numbered_nodes_is_no_line_of_units():
         ";a;b;Total\na;1;1.200;1.201\nb;0,5;2;2,5\n",
     ],
 )
+@pytest.mark.filterwarnings("ignore:.*left out line 4, .All")
 def test_totals_of_a_matrix_are_no_node(content):
     assert make_square_matrix(read_cells(save(content), "sigma")) == ([[1, 1200], [0.5, 2]], ["a", "b"])

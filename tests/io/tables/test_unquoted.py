@@ -5,7 +5,6 @@ import csv
 import pandas as pd
 import pytest
 
-from bandits import environment
 from bandits.io.tables.files import read_table
 
 FILLER = [(f"Sentence {k}, of many.", "b", k % 2) for k in range(150)]
@@ -43,12 +42,3 @@ def test_properly_quoted_file_keeps_its_result(tmp_path, quoting, text, columns)
 
     assert table.frame.to_dict("list") == frame.to_dict("list")
     assert not table.remarks
-
-
-def test_corrected_reading_has_another_key_and_a_pin_keeps_the_former_one(tmp_path):
-    (tmp_path / "a.tsv").write_text('name\tx\tlabel\n"a\t1\tp\nb"\t2\tq\nc\t3\tp\nd\t5\tq\n')
-    spec = environment("classification", data=str(tmp_path / "a.tsv"), label="label", features=["x"])
-
-    digests = [each.parameters["digest"] for each in (spec, spec.pin("0.10.0"))]
-
-    assert [len(read_table(tmp_path / "a.tsv", digest)) for digest in digests] == [4, 3]

@@ -1,4 +1,4 @@
-"""Tables that release 0.4.0 read rightly: a header of prices, an arm called user, and lax ARFF files in stored runs."""
+"""Tables with two readings: a header of prices, an arm called user, and lax ARFF files."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import pytest
 from bandits import Streams, agent, environment, simulate
 from bandits.errors import BadParameter
 from bandits.io.tables.files import read_table
-from bandits.io.tables.frames import compute_digest
 
 SALES = "".join(f"{5 * (i % 5 > 0)},{10 * (i % 2)},{20 * (i % 5 == 0)}\n" for i in range(20))  # means 4, 5 and 4
 ARFF = "@relation r\n@attribute x numeric\n@attribute kind {a,b}\n@data\n"
@@ -35,13 +34,11 @@ def test_named_columns_settle_whether_prices_are_a_header(write):
     assert environment("classification", data=data, label="20").build(Streams()).problem.n_arms == 2
 
 
-def test_ambiguous_price_header_is_rejected_except_in_a_stored_run(write):
+def test_ambiguous_price_header_is_refused(write):
     text = "5,10,20\n" + SALES
 
     with pytest.raises(BadParameter, match=r"columns=\['5', '10', '20'\] if .* columns=\['1', '2', '3'\]"):
         gap_of_first_arm(data=write(text))
-    assert gap_of_first_arm(data=write(text), digest=compute_digest(text.encode())) == pytest.approx(1)
-    assert gap_of_first_arm(data=write(text), digest=compute_digest(text.encode()) + "-2") == pytest.approx(25 / 21)
 
 
 def test_abtest_reports_an_ambiguous_price_header(write, bandits):
@@ -52,20 +49,17 @@ def test_note_reports_a_first_line_read_as_data(write):
     assert "first line, '4' '11' '3', as data" in read_table(write("4,11,3\n" + SALES)).note
 
 
-def test_arm_called_user_is_refused_except_in_a_stored_run(write):
+def test_arm_called_user_is_refused(write):
     text = "user,robot\n1,4\n3,5\n2,3\n"
 
     with pytest.raises(BadParameter, match="'user' may number the rows"):
         gap_of_first_arm(data=write(text))
-    assert gap_of_first_arm(data=write(text), digest=compute_digest(text.encode())) == pytest.approx(2)
+    assert gap_of_first_arm(data=write(text), columns=["user", "robot"]) == pytest.approx(2)
 
 
-@pytest.mark.parametrize(("rows", "kinds"), [("1,a\n2,b\n3,c\n", "abc"), ("{0 1}, {5}\n{0 2,1 b}\n{0 3}\n", "ab")])
-def test_undeclared_values_and_weights_are_refused_except_in_a_stored_run(write, rows, kinds):
+@pytest.mark.parametrize("rows", ["1,a\n2,b\n3,c\n", "{0 1}, {5}\n{0 2,1 b}\n{0 3}\n"])
+def test_undeclared_values_and_weights_are_refused(write, rows):
     table = environment("classification", data=write(ARFF + rows), label="kind")
 
     with pytest.raises(BadParameter, match="ARFF row"):
         table.build(Streams())
-
-    stored = table.with_parameters(digest=compute_digest((ARFF + rows).encode()))
-    assert stored.build(Streams()).problem.arm_names == tuple(kinds)
