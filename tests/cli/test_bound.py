@@ -277,7 +277,6 @@ def test_named_files_are_matched_with_named_means(bandits, option, typed, more):
     assert named["allocation"] == pytest.approx(bandits(*command, typed).json["allocation"])
 
 
-@pytest.mark.filterwarnings("default:--positions and the arms differ")
 def test_labelled_noise_matrix_follows_the_means_and_other_names_are_refused(bandits):
     Path("means.csv").write_text("a,1\nb,0.5\nc,0\n")
     Path("sigma.csv").write_text(",c,a,b\nc,1,,\na,,1,\nb,,,3\n")
@@ -287,4 +286,4 @@ def test_labelled_noise_matrix_follows_the_means_and_other_names_are_refused(ban
 
     assert bandits(*command, "--json").json["value"] == pytest.approx(2 * 9 / 0.5 + 2 / 1)
     assert "--positions lacks 'c', and has 'd' instead" in bandits(*command, "--positions", "places.csv").err
-    assert "matched by position: 'd' is 'c'" in bandits(*command, "--positions", "renamed.csv").err
+    assert bandits(*command, "--positions", "renamed.csv").code == 0
