@@ -21,6 +21,7 @@ from ..analysis.results.versions import normalise_stored_spec
 from ..errors import RunFolderError
 from ..io.migrations.releases import find_released_version
 from ..io.migrations.runs import find_played_release
+from ..io.plugins.secret_digests import mark_secrets
 from ..io.store.large_values import list_rows
 from ..io.store.run_folder import RunFolder
 from ..io.store.run_record import RunRecord
@@ -35,6 +36,7 @@ C = TypeVar("C", bound=AnyCell)
 Row = Mapping[str, Any]
 
 IDENTIFYING_COLUMNS = ("parameters", "versions", "declaration_key")  # the ends of their names in cells.parquet
+_SECRET_DEFAULT = "<secret default>"  # a stored mark without a digest; the fingerprint of the class covers the value
 _MARKED_DIGEST = re.compile(r"\b([0-9a-f]{16})(?:-[0-9a-z]\b)+")  # only the hash identifies the data
 
 
@@ -150,7 +152,9 @@ def _is_played_in(spec: Spec, row: Row, cell: Any, record: RunRecord) -> bool:
     moved = set()
     if spec.kind == "trial":  # a digest identifies the model or the data, wherever they lie
         moved = {location for location, digest in cell.attribute("where", {}).items() if parameters.get(digest)}
-    if _format_parameters(parameters, moved) != _format_parameters(read_key_parameters(row, prefix), moved):
+    stored = mark_secrets(read_key_parameters(row, prefix))
+    unknown = {name for name, value in stored.items() if _SECRET_DEFAULT in repr(value) and name not in spec.given}
+    if _format_parameters(parameters, moved | unknown) != _format_parameters(stored, moved | unknown):
         return False
 
     release = find_played_release(record.entries, spec.kind, spec.name)
