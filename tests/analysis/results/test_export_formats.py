@@ -11,6 +11,7 @@ import pytest
 from small_study import SERIAL
 
 from bandits import Experiment, environment, load, run
+from bandits.cli import export
 from bandits.cli.export import _format_dat
 
 READERS = {
@@ -81,3 +82,28 @@ def test_different_labels_stay_different_in_a_dat_file():
     assert head == ["agent", "a_b", "a_b_2"]
     assert [row[0] for row in rows] == ["top_5_5", "top_5_4", "top_5", "top_5_2", "top_5_3", "top_5_5", "a,b"]
     assert rows[0][1:] == ["0", "nan"]
+
+
+@pytest.mark.parametrize("format_", ["csv", "tsv", "jsonl"])
+def test_log_lines_have_the_bytes_of_the_encoder_of_whole_tables(format_):
+    rng = np.random.default_rng(0)
+    n = 600
+    edges = [0.0, -0.0, 1.0, -3.0, 1e-4, 9.99e-5, 1e10, 9999999999.5, 1e15, 1e16, 1e22, 5e-324, np.inf, -np.inf, np.nan]
+    texts = ["a,b", 'say "x"', "=1+1", "tab\there", "two\nlines", "", "ü", "-1.5"]
+    table = pd.DataFrame(
+        {
+            "any size": rng.normal(size=n) * 10.0 ** rng.integers(-12, 20, n),
+            "edges": rng.choice(edges, n),
+            "single": rng.choice([0.1, 0.0, -0.0, np.nan], n).astype(np.float32),
+            "whole": rng.integers(-(2**62), 2**62, n),
+            "masked": pd.array(rng.choice([1, 2, None], n), dtype="Int32"),
+            "flag": rng.random(n) < 0.5,
+            "=text": rng.choice(texts, n),
+            "label": pd.Categorical(rng.choice([*texts, None], n)),
+            "mixed": pd.Series([1, 1.0, True, None, "x", -0.0] * (n // 6), dtype=object),
+            "pulls": [np.arange(i % 3) for i in range(n)],
+        }
+    )
+    pieces = [(table[:400], 0), (table[398:], 2), (table[:2], 2)]
+
+    assert "".join(export._encode_lines(pieces, format_)) == export._encode_data(table, format_, "")
