@@ -31,7 +31,7 @@ from typing import Any
 import numpy as np
 
 from bandits import checks, register_agent
-from bandits.numerics.kernels import exp, inner_products, kernel, log
+from bandits.numerics.kernels import exp, inner_products, kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
@@ -139,48 +139,52 @@ def _refit(
         m = model[b, count[b] - 1]
         rows = np.flatnonzero(model[b, : count[b]] == m)
         if rows.size < _EAGER_REFITS or rows.size % refit_every == 0:
-            _minimise_loss(features[b], reward[b], rows, ridge, theta[:, m, b])
+            x = np.empty((len(theta), rows.size))  # the rows last, so that the loops over them are vectorised
+            for j, i in np.ndindex(x.shape):
+                x[j, i] = features[b, unsigned(rows[i]), j]
+            _minimise_loss(x, reward[b][rows], ridge, theta[:, m, b])
 
 
 @kernel
-def _minimise_loss(x: FloatArray, reward: FloatArray, rows: IntArray, ridge: float, theta: FloatArray) -> None:
-    """Move theta (d,) to the minimum of the regularised logistic loss on some rows of x (n, d), by Newton's method.
+def _minimise_loss(x: FloatArray, reward: FloatArray, ridge: float, theta: FloatArray) -> None:
+    """Move theta (d,) to the minimum of the regularised logistic loss on the columns of x (d, n), by Newton's method.
 
     A step that changes no x' theta by more than 1 lowers the loss, whose third derivative is at most its second. A
     longer step is halved while it passes the minimum along its line.
     """
-    d = theta.size
-    root_slope = np.empty(rows.size)
-    residual = np.empty(rows.size)
-    weighted = np.empty((rows.size, d))
-    z = _predict(x, rows, theta.copy())
+    d, n = x.shape
+    root_slope = np.empty(n)
+    residual = np.empty(n)
+    weighted = np.empty((d, n))
+    rows = np.arange(n)
+    z = _predict(x, theta.copy())
 
     for _ in range(_MAX_NEWTON_STEPS):
-        for i in range(rows.size):
+        for i in range(n):
             p = 1.0 / (1.0 + exp(-z[i]))
             root_slope[i] = math.sqrt(max(p * (1.0 - p), MIN_SLOPE))
-            residual[i] = (reward[rows[i]] - p) / root_slope[i]
-        for i in range(rows.size):
-            for j in range(d):
-                weighted[i, j] = root_slope[i] * x[rows[i], j]
+            residual[i] = (reward[i] - p) / root_slope[i]
+        for j in range(d):
+            for i in range(n):
+                weighted[j, i] = root_slope[i] * x[j, i]
 
         hessian = np.zeros((d * (d + 1) // 2, 1))
         descent = np.empty((d, 1))
         for j in range(d):
             hessian[j * (j + 3) // 2, 0] = ridge
             descent[j, 0] = -ridge * theta[j]
-        add_rows(hessian.ravel(), descent.ravel(), weighted, residual, np.arange(rows.size))
+        add_rows(hessian.ravel(), descent.ravel(), weighted.T, residual, rows)
         lower = np.empty_like(hessian)
         cholesky(hessian, d, ridge, lower)
         step = solve(lower, descent).ravel()
 
-        z_step = _predict(x, rows, step)
+        z_step = _predict(x, step)
         change = np.abs(z_step).max()
         share = 1.0
         while share * change > 1.0:
             derivative = ridge * np.sum((theta + share * step) * step)
-            for i in range(rows.size):
-                derivative += (1.0 / (1.0 + exp(-z[i] - share * z_step[i])) - reward[rows[i]]) * z_step[i]
+            for i in range(n):
+                derivative += (1.0 / (1.0 + exp(-z[i] - share * z_step[i])) - reward[i]) * z_step[i]
             if not derivative > 0.0:
                 break
             share *= 0.5
@@ -192,10 +196,11 @@ def _minimise_loss(x: FloatArray, reward: FloatArray, rows: IntArray, ridge: flo
 
 
 @kernel
-def _predict(x: FloatArray, rows: IntArray, theta: FloatArray) -> FloatArray:
-    """Return ``x' theta`` for some rows of x (n, d)."""
-    z = np.zeros(rows.size)
+def _predict(x: FloatArray, theta: FloatArray) -> FloatArray:
+    """Return ``x' theta`` for the columns of x (d, n)."""
+    z = np.zeros(x.shape[1])
     for j in range(theta.size):
-        for i in range(rows.size):
-            z[i] += x[rows[i], j] * theta[j]
+        weight = theta[j]
+        for i in range(z.size):
+            z[i] += x[j, i] * weight
     return z

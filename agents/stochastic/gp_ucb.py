@@ -31,7 +31,7 @@ from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 
-from ._gaussian_process import SmoothPolicy, add_draw, add_widths
+from ._gaussian_process import SmoothPolicy, add_product, add_widths
 
 __all__ = ["GPUCB", "GPThompson"]
 
@@ -86,4 +86,4 @@ class GPThompson(SmoothPolicy):
 
     def score(self, t: int, out: FloatArray) -> None:
         """Add a draw of the posterior's deviation from its mean."""
-        add_draw(self.root, self._stream.normals(t, len(out)), out)
+        add_product(self.root, self._stream.normals(t, len(out)), out)

@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.numerics.kernels import inline, kernel, lean_kernel, unsigned
+from bandits.numerics.kernels import copy_vector, inline, kernel, unsigned
 from bandits.numerics.philox import Key, uniform_pair
 from bandits.protocol import FloatArray, IntArray
 
@@ -245,37 +245,52 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
 
 
 @inline
-def find_leaf(feature: IntArray, cut: FloatArray, link: IntArray, node: int, z: FloatArray) -> int:
-    """Return the number of the leaf below a node that z falls into."""
-    while feature[unsigned(node)] != _LEAF:
-        index = unsigned(node)
-        node += link[index] + (z[unsigned(feature[index])] > cut[index])
-    return unsigned(link[unsigned(node)])
+def find_leaves(
+    roots: IntArray, feature: IntArray, cut: FloatArray, link: IntArray, z: FloatArray, leaves: IntArray
+) -> None:
+    """Write the number of the leaf that z falls into, for each tree.
+
+    Each step of a descent waits for the step before. So all trees descend side by side, one level at a time.
+    """
+    copy_vector(roots, leaves)
+    has_moved = True
+    while has_moved:
+        has_moved = False
+        for tree in range(roots.size):
+            node = unsigned(leaves[tree])
+            is_inner = feature[node] != _LEAF
+            step = link[node] + (z[unsigned(feature[node] * is_inner)] > cut[node])
+            leaves[tree] += step * is_inner
+            has_moved |= is_inner
+    for tree in range(roots.size):
+        leaves[tree] = link[unsigned(leaves[tree])]
 
 
-@lean_kernel
+@kernel
 def predict_by_forest(fields: tuple[Any, ...], z: FloatArray, out: FloatArray) -> None:
     """Write the mean value over the `Trees` for V contexts (V, d) and M models: out is (V M,)."""
     roots, feature, cut, link, value, _, _, _ = Trees(*fields)
     n_models = value.shape[1]
     for a in range(out.size):
         out[a] = 0.0
+    leaves = np.empty_like(roots)
     for v in range(len(z)):
-        for root in roots:
-            leaf = find_leaf(feature, cut, link, root, z[v])
+        find_leaves(roots, feature, cut, link, z[v], leaves)
+        for leaf in leaves:
             for m in range(n_models):
                 out[unsigned(v * n_models + m)] += value[leaf, m]
     for a in range(out.size):
         out[a] /= roots.size
 
 
-@lean_kernel
+@kernel
 def add_to_leaves(fields: tuple[Any, ...], z: FloatArray, model: int, reward: float) -> float:
     """Add one reward to the leaves of z (d,) in the `Trees`; return the leaves' mean value before the update."""
     roots, feature, cut, link, value, weight, threshold, low = Trees(*fields)
     predicted = 0.0
-    for root in roots:
-        leaf = find_leaf(feature, cut, link, root, z)
+    leaves = np.empty_like(roots)
+    find_leaves(roots, feature, cut, link, z, leaves)
+    for leaf in leaves:
         predicted += value[leaf, model]
         for m in range(value.shape[1]):
             if m == model or reward > threshold:
