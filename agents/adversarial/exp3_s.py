@@ -28,6 +28,8 @@ import numpy as np
 
 from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import exp, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
@@ -39,6 +41,7 @@ __all__ = ["EXP3S"]
 
 
 @register_agent("exp3_s", source="Auer et al. (2002), Section 8")
+@keeps_compiled_loop
 class EXP3S(DrawnArm):
     """EXP3.S: exponential weights for non-stationary bandits whose best arm switches; rewards in [0, 1].
 
@@ -78,11 +81,17 @@ class EXP3S(DrawnArm):
         self.weight = np.full(self.p.shape, 1.0 / n_arms)
 
     def distribution(self, t: int) -> None:
-        np.multiply(self.weight, 1.0 - self.gamma, out=self.p)
-        self.p += self.gamma / len(self.p)
+        launch(_mix_with_uniform, self.weight, self.gamma, self.p)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        reweight(self.weight, self.p, self.gamma, self.alpha, action, feedback.reward)
+        launch(reweight, self.weight, self.p, self.gamma, self.alpha, action, feedback.reward)
+
+
+@kernel
+def _mix_with_uniform(weight: FloatArray, gamma: float, p: FloatArray) -> None:
+    for k in range(p.shape[0]):
+        for b in range(p.shape[1]):
+            p[k, b] = weight[k, b] * (1.0 - gamma) + gamma / len(p)
 
 
 @kernel

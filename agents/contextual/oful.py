@@ -29,12 +29,13 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits import checks, register_agent
-from bandits.numerics.kernels import log
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 
 from .._rewards import NoiseLevel
-from ._linear import LinearPolicy, resolve_feature_norm, resolve_parameter_norm
+from ._linear import LinearPolicy, resolve_feature_norm, resolve_parameter_norm, scale_radius
 
 __all__ = ["OFUL"]
 
@@ -83,14 +84,36 @@ class OFUL(LinearPolicy):
     def uses_round(self) -> bool:
         return self._feature_norm is not None
 
-    def beta(self, t: int) -> float | FloatArray:
-        """Return the radius of the confidence ellipsoid in round t: a scalar or (B,)."""
+    def is_capturable(self) -> bool:
+        return self.noise is None
+
+    def beta(self, t: int) -> FloatArray:
+        """Return the radius of the confidence ellipsoid in round t, (B,)."""
+        models = self.models
+        radius = np.empty_like(self._factor)
         if self._feature_norm is None:
-            # Python's sum adds in order, whereas the order of NumPy's sum depends on the shape.
-            log_det: FloatArray = sum(self.models.log_det)
-            return self.scale * np.sqrt(log_det + 2.0 * self._log_failure) + self._offset
-        growth = log(1.0 + (t - 1) * self._feature_norm**2 / self.models.ridge)
-        return self.scale * math.sqrt(self.models.dimension * (growth + self._log_failure)) + self._offset
+            launch(_write_determinant_root, models.log_det, self._log_failure, radius)
+        else:
+            constants = self._feature_norm**2, models.ridge, models.dimension, self._log_failure
+            launch(_write_closed_root, *constants, t, radius)
+        launch(scale_radius, np.full(radius.size, self.scale), self._offset, radius)
+        return radius
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         self.optimistic(x, self.beta(t), out)
+
+
+@kernel
+def _write_determinant_root(log_det: FloatArray, log_failure: float, out: FloatArray) -> None:
+    """Write the factor (B,) of R in the radius "determinant", from the log-determinants (M, B)."""
+    out.fill(0.0)
+    for m in range(len(log_det)):
+        for b in range(out.size):
+            out[b] += log_det[m, b]
+    for b in range(out.size):
+        out[b] = math.sqrt(out[b] + 2.0 * log_failure)
+
+
+@kernel
+def _write_closed_root(square_norm: float, ridge: float, d: int, log_failure: float, t: int, out: FloatArray) -> None:
+    out.fill(math.sqrt(d * (log(1.0 + (t - 1) * square_norm / ridge) + log_failure)))

@@ -24,16 +24,20 @@ from typing import Any
 import numpy as np
 
 from bandits import register_agent
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from .._rewards import need_unit_interval
-from ._consensus import Consensus
+from ._consensus import Consensus, choose_largest, flatten_lanes
 
 __all__ = ["ConsensusThompson"]
 
 
 @register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021)", version=4)
+@keeps_compiled_loop
 class ConsensusThompson(Consensus):
     """Consensus Thompson sampling: decentralised learners average their posteriors with their neighbours."""
 
@@ -46,25 +50,51 @@ class ConsensusThompson(Consensus):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Play the largest draw."""
-        return np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
+        n_learners, _, _, size = self.statistics.shape
+        action = np.empty((n_learners, size), dtype=np.int64)
+        launch(choose_largest, self.scores(t), action, np.empty(size))
+        return action
 
     def scores(self, t: int) -> FloatArray:
         """Draw from every posterior."""
-        average_pulls, average_sums = self.estimates()
-        pulls = self.n * average_pulls
-        sums = self.n * average_sums
-        size = pulls.shape[-1]
-        if not self._gaussian:
-            wins = sums.reshape(-1, size)
-            losses = (pulls - sums).reshape(-1, size)
-            return self._stream.betas(t, 1.0 + wins, 1.0 + losses).reshape(pulls.shape)
-
-        noise = self._stream.normals(t, pulls.size // size).reshape(pulls.shape)
-        unknown = pulls <= 0.0
-        pulls[unknown] = 1.0
-        draws: FloatArray = sums / pulls + self.sd * self._relative_noise * noise / np.sqrt(pulls)
-        if not unknown.any():
+        statistics = self.estimate_statistics()
+        n_learners, _, n_arms, size = statistics.shape
+        if self._gaussian:
+            draws = self._stream.normals(t, n_learners * n_arms).reshape(n_learners, n_arms, size)
+            launch(_scale_normals, self.n.ravel(), self._arm_sd.reshape(n_arms, size), statistics, draws)
             return draws
 
-        among_unknown = np.where(unknown, noise, -np.inf)
-        return np.where(unknown.any(axis=1, keepdims=True), among_unknown, draws)
+        shapes = np.empty((2, n_learners, n_arms * size))
+        launch(_write_shapes, self.n.ravel(), flatten_lanes(statistics), *shapes)
+        return self._stream.betas(t, *shapes.reshape(2, -1, size)).reshape(n_learners, n_arms, size)
+
+
+@kernel
+def _write_shapes(n: FloatArray, statistics: FloatArray, out_a: FloatArray, out_b: FloatArray) -> None:
+    """Write the parameters of the Beta posteriors, both (N, K B)."""
+    for i in range(n.size):
+        n_peers = n[i]
+        for k in range(statistics.shape[2]):
+            wins = n_peers * statistics[i, 1, k]
+            out_a[i, k] = 1.0 + wins
+            out_b[i, k] = 1.0 + (n_peers * statistics[i, 0, k] - wins)
+
+
+@kernel
+def _scale_normals(n: FloatArray, sd: FloatArray, statistics: FloatArray, draws: FloatArray) -> None:
+    """Turn standard normals (N, K, B) into draws from the posteriors. Arms without data come before all others."""
+    n_learners, n_arms, size = draws.shape
+    has_unknown = np.empty(size, dtype=np.bool_)
+    for i in range(n_learners):
+        has_unknown.fill(False)
+        for k in range(n_arms):
+            for b in range(size):
+                has_unknown[b] |= statistics[i, 0, k, b] <= 0.0
+
+        n_peers = n[i]
+        for k in range(n_arms):
+            for b in range(size):
+                pulls = n_peers * statistics[i, 0, k, b]
+                draw = n_peers * statistics[i, 1, k, b] / pulls + sd[k, b] * draws[i, k, b] / np.sqrt(pulls)
+                among_unknown = draws[i, k, b] if pulls <= 0.0 else -np.inf
+                draws[i, k, b] = among_unknown if has_unknown[b] else draw

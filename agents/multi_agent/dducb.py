@@ -29,23 +29,27 @@ References:
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import Any
 
 import numpy as np
 
 from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import log
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch, launch_if
+from bandits.numerics.kernels import copy_vector, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from ._consensus import Consensus, add_rewards
+from ._consensus import Consensus, add_rewards, flatten_lanes
 from ._population import require_field
 
 __all__ = ["DDUCB"]
 
 
 @register_agent("dducb", source="Martinez-Rubio, Kanade and Rebeschini (2019), after their code", version=2)
+@keeps_compiled_loop
 class DDUCB(Consensus):
     """DDUCB (decentralised delayed UCB): learners mix their statistics in stages, with Chebyshev acceleration.
 
@@ -96,62 +100,97 @@ class DDUCB(Consensus):
         self.mixing, self.mixed, self._previous = np.zeros((3, *self.statistics.shape))
         self._n_arms = problem.n_arms
         self._stage = self.steps * self.mixer.rounds  # rounds per stage
-        self._momentum = 1.0
+        self._momentum = np.ones(1)
 
     def scores(self, t: int) -> FloatArray:
         """Return the upper confidence bounds."""
-        pulls, sums = np.moveaxis(self.mixed + self.statistics / self.n[:, None], 1, 0)
-        pulls = np.maximum(pulls, 1.0 / self.n)  # too few accelerated steps can leave negative weights
-
-        stages, own_pulls = divmod(t - 1 - self._n_arms, self._stage)
-        sizes, size_index = np.unique(self.n, return_inverse=True)
-        mixed_pulls = np.full_like(sizes, self._n_arms)  # until the first stage ends, a learner has its own first pulls
-        if stages:
-            mixed_pulls = sizes * (self._n_arms + (stages - 1) * self._stage)
-        log_s = np.array([log(s + own_pulls) for s in mixed_pulls])[size_index].reshape(self.n.shape)
-
-        sd = self.sd * self._relative_noise
-        index: FloatArray = sums / pulls + sd * np.sqrt(2.0 * self.eta * log_s / (self.n * pulls))
-        return index
+        scores = np.empty(self.statistics[:, 0].shape)
+        tables = map(flatten_lanes, (self.statistics, self.mixed, scores))
+        launch(_write_indices, self.eta, self._n_arms, self._stage, t, self.n.ravel(), self._arm_sd, *tables)
+        return scores
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Absorb one round, mix the last stage's statistics, and hand them on at the end of a stage."""
-        add_rewards(self.statistics, action, feedback.reward)
-        elapsed = t - self._n_arms
-        if elapsed > 0:
-            averaged = self.mixer.mix(t, self.mixing)
-            if elapsed % self.mixer.rounds == 0:
-                self._step((elapsed - 1) % self._stage // self.mixer.rounds, averaged)
-        if elapsed >= 0 and elapsed % self._stage == 0:
-            self._next_stage(elapsed // self._stage)
+        launch(add_rewards, self.statistics, action, feedback.reward)
+        launch_if(partial(_is_mixing, self._n_arms, t), partial(self._mix, t))
+        tables = (table.reshape(len(table), -1) for table in (self.statistics, self.mixing, self.mixed))
+        launch(_end_stage, self.accelerated, self._n_arms, self._stage, t, self.n.ravel(), *tables)
 
-    def _step(self, step: int, averaged: FloatArray) -> None:
-        """Take a step of Chebyshev's recurrence; r steps apply ``T_r(W / lambda_2) / T_r(1 / lambda_2)``."""
-        if self.accelerated and step > 0:
-            square = self.mixer.second_eigenvalue * self.mixer.second_eigenvalue
-            factor = 0.5 if step == 1 else 0.25 * self._momentum
-            self._momentum = 1.0 / (1.0 - square * factor)
-            averaged = self._previous + self._momentum * (averaged - self._previous)
-        self._previous = self.mixing
-        self.mixing = averaged
+    def _mix(self, t: int) -> None:
+        if not self.accelerated:
+            self.mixer.mix_in_place(t, self.mixing)
+            return
 
-    def _next_stage(self, finished: int) -> None:
-        """Put the mixed statistics to use, and start mixing the latest. At first, learners use their own statistics."""
-        latest = self.statistics
-        self.statistics = np.zeros_like(self.statistics)
+        before = np.empty(self.mixing.size)
+        launch(copy_vector, self.mixing.reshape(-1), before)
+        self.mixer.mix_in_place(t, self.mixing)
+        timing = self._n_arms, self._stage, self.mixer.rounds, t
+        tables = before, self.mixing.reshape(-1), self._previous.reshape(-1)
+        launch(_accelerate, *timing, self.mixer.second_eigenvalue, self._momentum, *tables)
 
-        if finished == 0:
-            self.mixed = latest / self.n[:, None]
-            self.mixing = latest
-        elif self.accelerated:
-            if finished == 1:
-                self.mixed = self.mixing
+
+@kernel
+def _write_indices(
+    eta: float, n_arms: int, stage: int, t: int, n: FloatArray, sd: FloatArray,
+    own: FloatArray, mixed: FloatArray, out: FloatArray,
+) -> None:  # fmt: skip  # the constants, and then the tables
+    stages, own_pulls = divmod(t - 1 - n_arms, stage)
+    for i in range(n.size):
+        n_peers = n[i]
+        # Until the first stage ends, a learner has its own first pulls.
+        mixed_pulls = n_peers * (n_arms + (stages - 1) * stage) if stages else float(n_arms)
+        level = 2.0 * eta * log(mixed_pulls + own_pulls)
+        fewest_pulls = 1.0 / n_peers  # too few accelerated steps can leave negative weights
+        for k in range(sd.size):
+            pulls = max(mixed[i, 0, k] + own[i, 0, k] / n_peers, fewest_pulls)
+            sums = mixed[i, 1, k] + own[i, 1, k] / n_peers
+            out[i, k] = sums / pulls + sd[k] * np.sqrt(level / (n_peers * pulls))
+
+
+@kernel
+def _is_mixing(n_arms: int, t: int) -> bool:
+    return t > n_arms
+
+
+@kernel
+def _accelerate(
+    n_arms: int, stage: int, rounds: int, t: int, eigenvalue: float, momentum: FloatArray,
+    before: FloatArray, mixing: FloatArray, previous: FloatArray,
+) -> None:  # fmt: skip  # the constants, and then the tables
+    """Turn a step of mixing that has ended into a step of Chebyshev's recurrence.
+
+    r steps apply ``T_r(W / lambda_2) / T_r(1 / lambda_2)``.
+    """
+    if (t - n_arms) % rounds:
+        return
+    step = (t - n_arms - 1) % stage // rounds
+    if step > 0:
+        factor = 0.5 if step == 1 else 0.25 * momentum[0]
+        weight = momentum[0] = 1.0 / (1.0 - eigenvalue * eigenvalue * factor)
+        for k in range(mixing.size):
+            mixing[k] = previous[k] + weight * (mixing[k] - previous[k])
+    copy_vector(before, previous)
+
+
+@kernel
+def _end_stage(
+    accelerated: bool, n_arms: int, stage: int, t: int, n: FloatArray,
+    own: FloatArray, mixing: FloatArray, mixed: FloatArray,
+) -> None:  # fmt: skip  # the constants, and then the tables
+    """If a stage ends, put the mixed statistics to use (at first, a learner's own), and start mixing the latest."""
+    finished, rest = divmod(t - n_arms, stage)
+    if t < n_arms or rest:
+        return
+    for i in range(n.size):
+        for k in range(own.shape[1]):
+            if finished == 0:
+                mixed[i, k] = own[i, k] / n[i]
+            elif finished > 1 and accelerated:
+                mixed[i, k] += mixing[i, k]
             else:
-                self.mixed = self.mixed + self.mixing
-            self.mixing = latest
-        else:
-            self.mixed = self.mixing
-            self.mixing = self.mixing + latest
+                mixed[i, k] = mixing[i, k]
+            mixing[i, k] = own[i, k] if accelerated else mixing[i, k] + own[i, k]
+            own[i, k] = 0.0
 
 
 def stage_length(n_learners: int, second_eigenvalue: float, epsilon: float) -> int:

@@ -22,15 +22,20 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import register_agent
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from ._consensus import flatten_lanes
 from .consensus_ucb import ConsensusUCB
 
 __all__ = ["GossipUCB"]
 
 
 @register_agent("gossip_ucb", source="after Zhu, Zhu, Liu and Liu (2021), from memory")
+@keeps_compiled_loop
 class GossipUCB(ConsensusUCB):
     """Gossip UCB for the federated bandit: learners on different bandits find the arm that is best on average.
 
@@ -43,15 +48,43 @@ class GossipUCB(ConsensusUCB):
 
     def __init__(self, problem: Problem, streams: Streams, *, gamma: float = 1.0, r: int | None = None) -> None:
         super().__init__(problem, streams, gamma=gamma, r=r)
-        self.offsets = np.zeros_like(self.statistics[:, 0])
+        self.offsets = np.zeros(self.statistics[:, 0].shape)
 
-    def estimates(self) -> tuple[FloatArray, FloatArray]:
+    def estimate_statistics(self) -> FloatArray:
         """Return each learner's own pulls, and the sums that these would have at the estimated average means."""
-        pulls, sums = self.statistics[:, 0], self.statistics[:, 1]
-        return pulls, sums + pulls * self.offsets
+        out = np.empty_like(self.statistics)
+        launch(_shift_sums, *map(flatten_lanes, (self.statistics, self.offsets, out)))
+        return out
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Absorb one round, and mix the estimates."""
         self._add_due_rewards(self.statistics, t, action, feedback.reward)
-        own_means = self.statistics[:, 1] / np.maximum(self.statistics[:, 0], 1.0)
-        self.offsets = self.mixer.mix(t, own_means + self.offsets) - own_means
+        statistics, offsets = flatten_lanes(self.statistics), flatten_lanes(self.offsets)
+        own_means = np.empty_like(offsets)
+        launch(_add_own_means, statistics, own_means, offsets)
+        self.mixer.mix_in_place(t, self.offsets)
+        launch(_subtract, own_means.reshape(-1), offsets.reshape(-1))
+
+
+@kernel
+def _shift_sums(statistics: FloatArray, offsets: FloatArray, out: FloatArray) -> None:
+    for i in range(len(offsets)):
+        for k in range(offsets.shape[1]):
+            out[i, 0, k] = statistics[i, 0, k]
+        for k in range(offsets.shape[1]):
+            out[i, 1, k] = statistics[i, 1, k] + statistics[i, 0, k] * offsets[i, k]
+
+
+@kernel
+def _add_own_means(statistics: FloatArray, own_means: FloatArray, offsets: FloatArray) -> None:
+    """Write each learner's sample means, and turn its offsets into estimates."""
+    for i in range(len(offsets)):
+        for k in range(offsets.shape[1]):
+            own_means[i, k] = statistics[i, 1, k] / max(statistics[i, 0, k], 1.0)
+            offsets[i, k] += own_means[i, k]
+
+
+@kernel
+def _subtract(own_means: FloatArray, estimates: FloatArray) -> None:
+    for k in range(estimates.size):
+        estimates[k] -= own_means[k]

@@ -32,7 +32,7 @@ from bandits.numerics.kernels import argmax, kernel, power, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
-from ._program import ProgramPolicy, count_exploration
+from ._program import ProgramPolicy, count_exploration, count_exploration_where
 from ._side_information import comes_before
 
 _NEGLIGIBLE_ALLOCATION = 1e-12  # plays per unit of f(t) that count as none
@@ -241,5 +241,5 @@ class TrackingPolicy(ProgramPolicy):
         super().update(t, action, feedback)
 
     def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        count_exploration(self._exploring * seen, self.explored)
+        launch(count_exploration_where, seen, self._exploring, self.explored)
         super()._update_where(t, action, feedback, seen)

@@ -29,7 +29,7 @@ from bandits.numerics.kernels import argmax, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
-from ._program import ProgramPolicy, count_exploration, logarithmic_budget
+from ._program import ProgramPolicy, count_exploration, count_exploration_where, logarithmic_budget
 from ._side_information import comes_before
 
 __all__ = ["OSSB"]
@@ -82,7 +82,7 @@ class OSSB(ProgramPolicy):
         super().update(t, action, feedback)
 
     def _update_where(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        count_exploration(self._exploring * seen, self.explored)
+        launch(count_exploration_where, seen, self._exploring, self.explored)
         super()._update_where(t, action, feedback, seen)
 
 

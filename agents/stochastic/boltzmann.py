@@ -20,6 +20,8 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import checks, register_agent
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
@@ -33,6 +35,7 @@ _TEMPERATURE = 0.1  # for means between 0 and 1
 
 
 @register_agent("softmax", source="Sutton and Barto (1998), Sect. 2.3", version=2)
+@keeps_compiled_loop
 class Softmax(RandomisedIndexPolicy):
     """Softmax (Boltzmann) exploration: plays arms in proportion to ``exp(mean / temperature)``.
 
@@ -50,10 +53,11 @@ class Softmax(RandomisedIndexPolicy):
         self._width = np.full_like(self.mean, temperature)
 
     def index(self, t: int, out: FloatArray) -> None:
-        perturb(self.mean, self._width, self._stream.exponentials(t, self.mean.shape[0]), out)
+        launch(perturb, self.mean, self._width, self._stream.exponentials(t, self.mean.shape[0]), out)
 
 
 @register_agent("boltzmann_gumbel", source="Cesa-Bianchi et al. (2017), Alg. 1", version=2)
+@keeps_compiled_loop
 class BoltzmannGumbel(RandomisedIndexPolicy):
     """Boltzmann-Gumbel exploration: softmax with a temperature for each arm that falls with its pulls.
 
@@ -67,8 +71,18 @@ class BoltzmannGumbel(RandomisedIndexPolicy):
         self._scale = noise_scale(problem, scale)[:, None]
 
     def index(self, t: int, out: FloatArray) -> None:
-        width = self._scale / np.sqrt(np.maximum(self.pulls, 1.0))
-        perturb(self.mean, width, self._stream.exponentials(t, self.mean.shape[0]), out)
+        width = np.empty_like(out)
+        launch(_write_widths, self._scale, self.pulls, width)
+        launch(perturb, self.mean, width, self._stream.exponentials(t, self.mean.shape[0]), out)
+
+
+@kernel
+def _write_widths(scale: FloatArray, pulls: FloatArray, out: FloatArray) -> None:
+    """Write ``scale / sqrt(pulls)``, (K, B), for a scale (K, 1)."""
+    for k in range(pulls.shape[0]):
+        arm_scale = scale[k, 0]
+        for b in range(pulls.shape[1]):
+            out[k, b] = arm_scale / np.sqrt(max(pulls[k, b], 1.0))
 
 
 @kernel

@@ -22,7 +22,12 @@ from __future__ import annotations
 
 from typing import Any
 
+import numpy as np
+
 from bandits import register_agent
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
@@ -34,6 +39,7 @@ __all__ = ["DelayedThompson"]
 
 
 @register_agent("delayed_thompson", source="this project; after Desautels et al. (2014) and Joulani et al. (2013)")
+@keeps_compiled_loop
 class DelayedThompson(IndexPolicy):
     """Thompson sampling for delayed feedback: pending plays count in the posterior; rewards in [0, 1].
 
@@ -57,10 +63,12 @@ class DelayedThompson(IndexPolicy):
         self.outstanding = Outstanding(self.pulls.shape, longest_delay)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        successes = self.a + self.reward_sum
-        plays = self.a + self.b + self.pulls
-        inflation = 1.0 + self.outstanding.plays / plays
-        return self.largest(t, self._stream.betas(t, successes * inflation, (plays - successes) * inflation))
+        shapes = np.empty((2, *self.pulls.shape))
+        launch(_write_shapes, self.a, self.b, self.reward_sum, self.pulls, self.outstanding.plays, *shapes)
+        return self.largest(t, self._stream.betas(t, *shapes))
+
+    def _can_capture(self) -> bool:
+        return True
 
     def played(self, t: int, action: IntArray) -> None:
         self.outstanding.played(t, action)
@@ -68,3 +76,18 @@ class DelayedThompson(IndexPolicy):
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         self.outstanding.arrived(action, lanes)
         super().learn_each(t, action, reward, lanes)
+
+
+@kernel
+def _write_shapes(
+    prior_a: float, prior_b: float, reward_sum: FloatArray, pulls: FloatArray, outstanding: FloatArray,
+    out_a: FloatArray, out_b: FloatArray,
+) -> None:  # fmt: skip  # the state, and then the results
+    """Write the parameters of the Beta distributions, both (K, B)."""
+    for k in range(pulls.shape[0]):
+        for b in range(pulls.shape[1]):
+            successes = prior_a + reward_sum[k, b]
+            plays = prior_a + prior_b + pulls[k, b]
+            inflation = 1.0 + outstanding[k, b] / plays
+            out_a[k, b] = successes * inflation
+            out_b[k, b] = (plays - successes) * inflation

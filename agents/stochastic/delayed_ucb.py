@@ -21,18 +21,19 @@ References:
 
 from __future__ import annotations
 
-import math
-
 import numpy as np
 
 from bandits import checks, register_agent
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import zeros
-from bandits.numerics.kernels import HUGE, count_pulls, kernel, lane_of, log, unsigned
+from bandits.numerics.capture import evaluate, launch
+from bandits.numerics.kernels import HUGE, count_pulls, kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from .._index import IndexPolicy, Tie
 from .._rewards import reward_scale
+from .ucb1 import exploration_factor
 
 __all__ = ["DelayedUCB", "Outstanding"]
 
@@ -59,17 +60,17 @@ class Outstanding:
 
     def played(self, t: int, action: IntArray) -> None:
         """Count the plays of round t."""
-        if self._longest is not None and t % self._longest == 0:
-            self.plays -= self.older
-            self.older[...] = self.plays
-        count_pulls(action, self.plays)
+        if self._longest is not None:
+            launch(_drop_lost_plays, self.plays, self.older, self._longest, t)
+        launch(count_pulls, action, self.plays)
 
     def arrived(self, action: IntArray, lanes: IntArray | None) -> None:
         """Take out plays whose reward has arrived: see `IndexPolicy.learn_each`."""
-        remove_arrived(self.plays, self.older, action, lanes)
+        launch(remove_arrived, self.plays, self.older, action, lanes)
 
 
 @register_agent("delayed_ucb", source="this project; after Joulani et al. (2013) and Desautels et al. (2014)")
+@keeps_compiled_loop
 class DelayedUCB(IndexPolicy):
     """UCB1 for delayed feedback: counts pending plays, so that a batch is not spent on one arm.
 
@@ -100,7 +101,8 @@ class DelayedUCB(IndexPolicy):
         self._unplayed = 0  # the index itself puts unplayed arms first
 
     def index(self, t: int, out: FloatArray) -> None:
-        write_index(self.mean, self.pulls, self.outstanding.plays, self.scale, math.sqrt(self.c * log(t)), out)
+        factor = evaluate(exploration_factor, t, self.c)
+        launch(write_index, self.mean, self.pulls, self.outstanding.plays, self.scale, factor, out)
 
     def played(self, t: int, action: IntArray) -> None:
         self.outstanding.played(t, action)
@@ -108,6 +110,15 @@ class DelayedUCB(IndexPolicy):
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         self.outstanding.arrived(action, lanes)
         super().learn_each(t, action, reward, lanes)
+
+
+@kernel
+def _drop_lost_plays(plays: FloatArray, older: FloatArray, longest_delay: int, t: int) -> None:
+    if t % longest_delay == 0:
+        for k in range(plays.shape[0]):
+            for b in range(plays.shape[1]):
+                plays[k, b] -= older[k, b]
+                older[k, b] = plays[k, b]
 
 
 @kernel

@@ -21,10 +21,14 @@ from typing import Any
 import numpy as np
 
 from bandits import register_agent
+from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import zeros
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._capture import CapturedKernels
 from .._index import check_prior
 from .._policy import ScorePolicy
 from .._rewards import need_unit_interval
@@ -34,7 +38,8 @@ __all__ = ["DiscountedThompson"]
 
 
 @register_agent("discounted_thompson", source="Raj and Kalyani (2017), Alg. 1")
-class DiscountedThompson(ScorePolicy):
+@keeps_compiled_loop
+class DiscountedThompson(ScorePolicy, CapturedKernels):
     """Discounted Thompson sampling for non-stationary bandits; rewards in [0, 1].
 
     Args:
@@ -75,15 +80,27 @@ class DiscountedThompson(ScorePolicy):
         self.latest = zeros(streams.size, np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        sample = self._stream.betas(t, self.a + self.reward_sum, self.b + self.pulls - self.reward_sum)
-        return self.largest(t, sample)
+        shapes = np.empty((2, *self.pulls.shape))
+        launch(_write_shapes, self.a, self.b, self.reward_sum, self.pulls, *shapes)
+        return self.largest(t, self._stream.betas(t, *shapes))
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        learn(self.reward_sum, self.pulls, self.rounds, self.latest, self.gamma, t, action, reward, lanes)
+        launch(learn, self.reward_sum, self.pulls, self.rounds, self.latest, self.gamma, t, action, reward, lanes)
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the posterior means, (K, B)."""
         return (self.a + self.reward_sum) / (self.a + self.b + self.pulls)
+
+
+@kernel
+def _write_shapes(
+    prior_a: float, prior_b: float, reward_sum: FloatArray, pulls: FloatArray, out_a: FloatArray, out_b: FloatArray
+) -> None:
+    """Write the parameters of the Beta posteriors, both (K, B)."""
+    for k in range(pulls.shape[0]):
+        for b in range(pulls.shape[1]):
+            out_a[k, b] = prior_a + reward_sum[k, b]
+            out_b[k, b] = prior_b + pulls[k, b] - reward_sum[k, b]

@@ -33,7 +33,7 @@ from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import copy_matrix, inline, kernel, lane_of, unsigned
 from bandits.numerics.philox import INTEGER_SERIES, UNIFORM_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Stream, Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
 from .._index import IndexPolicy, Tie
 from .._policy import fill_index, leave_out
@@ -127,11 +127,8 @@ class EpsilonGreedy(IndexPolicy):
             comes_first = (self.pulls == 0) & (not self._has_initial)
             index = np.where(present, np.where(comes_first, np.inf, index), -np.inf)
 
-        greedy = index == index.max(axis=0)
-        if self._tie is None:
-            greedy &= greedy.cumsum(axis=0) == 1
-        epsilon = self.epsilon(t)
-        p: FloatArray = epsilon * present / present.sum(axis=0) + (1.0 - epsilon) * greedy / greedy.sum(axis=0)
+        p = np.empty(index.shape)
+        launch(_write_propensities, index, present, self._tie is not None, self.epsilon(t), p)
         return p
 
 
@@ -179,3 +176,21 @@ def update_estimates(
         step = step_size if has_initial or pulls[a, b] > 0.0 else 1.0
         estimate[a, b] += step * (reward[i] - estimate[a, b])
         pulls[a, b] += 1.0
+
+
+@kernel
+def _write_propensities(
+    index: FloatArray, present: BoolArray, shares_ties: bool, epsilon: float, p: FloatArray
+) -> None:
+    """Share epsilon among the present arms, and give the rest to the first or all of the best: arrays are (K, B)."""
+    for b in range(index.shape[1]):
+        first = 0
+        n_present = n_best = 0
+        for k in range(len(index)):
+            first = k if index[k, b] > index[first, b] else first
+            n_present += present[k, b]
+        for k in range(len(index)):
+            p[k, b] = index[k, b] == index[first, b] if shares_ties else k == first
+            n_best += p[k, b] > 0.0
+        for k in range(len(index)):
+            p[k, b] = epsilon * present[k, b] / n_present + (1.0 - epsilon) * p[k, b] / n_best

@@ -16,16 +16,19 @@ References:
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import Any
 
 import numpy as np
 
 from bandits import checks, register_agent
-from bandits.numerics.kernels import log, power
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import interpret_if, launch
+from bandits.numerics.kernels import kernel, lane_of, log, power, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
-from .._index import IndexPolicy, Tie
+from .._index import IndexPolicy, Tie, add_reward
 from .._requirements import require_horizon
 from .._rewards import warn_of_unknown_scale
 
@@ -33,6 +36,7 @@ __all__ = ["ETC"]
 
 
 @register_agent("etc", source="Lattimore and Szepesvari (2020), Alg. 1")
+@keeps_compiled_loop
 class ETC(IndexPolicy):
     """Explore-then-commit (ETC): plays every arm m times, then only the best empirical arm.
 
@@ -66,30 +70,52 @@ class ETC(IndexPolicy):
         self._explores = True
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        n_arms = self.mean.shape[0]
-        if self._explores and t > self.m * n_arms:
-            ready = (self.committed < 0) & (self.pulls >= self.m).all(axis=0)  # rewards may be late or missing
-            self.committed = np.where(ready, self.largest(t, self.mean), self.committed)
-            self._explores = bool((self.committed < 0).any())
-
-        if not self._explores:
-            return self.committed
-        self._action[:] = np.where(self.committed < 0, (t - 1) % n_arms, self.committed)
+        if self._explores:
+            interpret_if(partial(_can_commit, self.committed, self.pulls, self.m, t), self._commit, t)
+        launch(_choose, self.committed, len(self.mean), t, self._action)
         return self._action
+
+    def _commit(self, t: int) -> None:
+        ready = (self.committed < 0) & (self.pulls >= self.m).all(axis=0)
+        self.committed[ready] = self.largest(t, self.mean)[ready]
+        self._explores = bool((self.committed < 0).any())
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         """Learn from the rewards of the replications that still explore."""
-        if not self._explores:
-            return
-        explores = self.committed < 0
-        if not explores.all():
-            if lanes is None:
-                lanes = np.arange(action.size)
-            is_exploring = explores[lanes]
-            action = action[is_exploring]
-            reward = reward[is_exploring]
-            lanes = lanes[is_exploring]
-        super().learn_each(t, action, reward, lanes)
+        if self._explores:
+            launch(_learn, self.mean, self.pulls, self.reward_sum, self.committed, action, reward, lanes)
+
+    def _can_capture(self) -> bool:
+        return True
+
+
+@kernel
+def _can_commit(committed: IntArray, pulls: FloatArray, m: int, t: int) -> bool:
+    """Return whether a replication that explores has m rewards of every arm. Rewards may be late or missing."""
+    if t <= m * len(pulls):
+        return False
+    is_ready = False
+    for b in range(committed.size):
+        is_ready |= committed[b] < 0 and pulls[:, b].min() >= m
+    return is_ready
+
+
+@kernel
+def _choose(committed: IntArray, n_arms: int, t: int, action: IntArray) -> None:
+    arm_in_turn = (t - 1) % n_arms
+    for b in range(action.size):
+        action[b] = arm_in_turn if committed[b] < 0 else committed[b]
+
+
+@kernel
+def _learn(
+    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, committed: IntArray,
+    action: IntArray, reward: FloatArray, lanes: IntArray | None,
+) -> None:  # fmt: skip  # the state, and then the plays
+    for i in range(action.size):
+        b = lane_of(i, lanes)
+        if committed[b] < 0:
+            add_reward(mean, pulls, reward_sum, unsigned(action[i]), b, reward[i])
 
 
 def rounds_per_arm(horizon: int, n_arms: int, sigma: float, gap: float | None) -> int:

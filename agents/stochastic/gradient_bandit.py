@@ -17,6 +17,8 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import checks, register_agent
+from bandits.fast_paths import keeps_compiled_loop
+from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
@@ -27,6 +29,7 @@ __all__ = ["GradientBandit"]
 
 
 @register_agent("gradient_bandit", source="Sutton and Barto (2018), Sect. 2.8")
+@keeps_compiled_loop
 class GradientBandit(DrawnArm):
     """Gradient bandit: a softmax policy trained by stochastic gradient ascent on the reward.
 
@@ -49,12 +52,11 @@ class GradientBandit(DrawnArm):
         self.count = np.zeros(streams.size)
 
     def distribution(self, t: int) -> None:
-        exponential_weights(self.cost, 1.0, 0.0, self.p)
+        launch(exponential_weights, self.cost, 1.0, 0.0, self.p)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        take_gradient_step(
-            self.cost, self.p, self.rate, self._centred, self.baseline, self.count, action, feedback.reward
-        )
+        state = self.cost, self.p, self.rate, self._centred, self.baseline, self.count
+        launch(take_gradient_step, *state, action, feedback.reward)
 
 
 @kernel

@@ -7,8 +7,8 @@ from typing import Any
 
 import numpy as np
 
-from .arrays import FloatArray
-from .kernels import kernel
+from .arrays import FloatArray, IntArray
+from .kernels import argmax_random, kernel
 from .philox import Key, normal_pair, uniform_at
 from .streams import STREAM_NUMBERS, Stream, Streams
 
@@ -53,6 +53,9 @@ class ConsecutiveRounds(Stream):
             return pairs[:n]
         out[:] = pairs[:n]
         return out
+
+    def _choose_largest(self, t: int, index: FloatArray, action: IntArray, best: FloatArray) -> None:
+        argmax_random(index, self.uniforms(t, len(index)), action, best)
 
 
 def consecutive_rounds(seed: int, size: int) -> Streams:

@@ -6,6 +6,8 @@ from functools import cached_property
 
 import numpy as np
 
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import kernel, unsigned
 from bandits.protocol import FloatArray, IntArray
 
 from ._bandits import Bandits
@@ -35,6 +37,11 @@ class MixedObjective:
         played: FloatArray = np.take_along_axis(self._means, action[:, None], axis=1)[:, 0]
         return self._pay_benchmark() - played
 
+    def capture_regret(self, action: IntArray, regret: FloatArray) -> None:
+        """In a `Capture`, record `compute_regret` for means that never change."""
+        gaps = self._pay_benchmark()[:, None] - self._means
+        launch(_look_up_gaps, np.broadcast_to(gaps, (*gaps.shape[:2], action.shape[1])), action, regret)
+
     def compute_gaps(self, action: IntArray) -> FloatArray:
         """Return the gaps of recommended arms, (N, B)."""
         return self.compute_regret(action)
@@ -49,6 +56,13 @@ class MixedObjective:
     def _mix(self, means: FloatArray) -> FloatArray:
         average: FloatArray = means.cumsum(axis=0)[-1] / len(means)  # unlike sum, cumsum has one order for any batch
         return self._own_share * means + (1 - self._own_share) * average
+
+
+@kernel
+def _look_up_gaps(gaps: FloatArray, action: IntArray, regret: FloatArray) -> None:
+    for i in range(action.shape[0]):
+        for b in range(action.shape[1]):
+            regret[i, b] = gaps[i, unsigned(action[i, b]), b]
 
 
 class FixedArmObjective(MixedObjective):

@@ -134,9 +134,8 @@ def test_final_agent_state_is_equal_in_both_loops(player, world):
         (agent("epsilon_greedy_linear", decay=True), PER_ARM),
         (agent("epsilon_greedy_linear", oracle="Ridge()"), PER_ARM),
         (agent("lin_ts"), SALES),  # it learns the noise level
-        (agent("oful"), PER_ARM),
-        (agent("d_linucb"), PER_ARM),
-        (agent("linucb"), PER_ARM.late(delay=[2, 3])),
+        (agent("oful"), SALES),
+        (agent("d_linucb"), SALES),
         (agent("linucb"), environment("changing_linear", n_arms=3, n_features=2, starts=[1, 10])),
         (agent("uniform"), TABLE.with_parameters(replacement=False)),
         (agent("lp_thompson"), GRAPHS["dense"].with_parameters(edge_probability=0.5)),

@@ -390,7 +390,7 @@ def test_disconnected_learner_counts_rewards_once_and_shares_after_reconnecting(
     for horizon, counted in ((30, 30), (90, 450)):
         env, player = build(away, agent(name))
         play(env, player, horizon)
-        assert 5 * player.estimates()[0][0].sum(axis=0) == pytest.approx(counted, rel=1e-6)
+        assert 5 * player.estimate_statistics()[0, 0].sum(axis=0) == pytest.approx(counted, rel=1e-6)
 
 
 @pytest.mark.parametrize(("name", "fault"), [("consensus_ucb", FAULTS[4]), ("dducb", FAULTS[2])], ids=str)

@@ -207,7 +207,7 @@ def test_consensus_ucb_cycles_through_the_arms_until_each_arm_has_a_reward():
     rounds = list(step_through(make_team("bernoulli(means=[0, 0, 1])", delay=4), "consensus_ucb", horizon=8))
 
     assert [played.action[0] for played in rounds] == [0, 1, 2, 0, 1, 2, 0, 2]
-    pulls, sums = rounds[-1].agent.estimates()  # of rounds 1 to 4
+    pulls, sums = rounds[-1].agent.estimate_statistics().swapaxes(0, 1)  # of rounds 1 to 4
     assert pulls[0, :, 0] == pytest.approx([2, 1, 1])
     assert sums[0, :, 0] == pytest.approx([0, 0, 1])
 

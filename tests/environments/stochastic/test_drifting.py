@@ -38,7 +38,7 @@ def test_large_steps_stay_between_0_and_1_too():
 
 def test_change_points_have_the_given_rate_and_range():
     env = Jumping(Streams(3, 2000), n_arms=2, every=10.0, low=0.2, high=0.4)
-    before = env.means
+    before = env.means.copy()
     jumps = 0
     new = []
     for t in range(1, 101):
@@ -46,7 +46,7 @@ def test_change_points_have_the_given_rate_and_range():
         changed = (env.means != before).any(axis=0)
         jumps += changed.sum()
         new.append(env.means[:, changed].ravel())
-        before = env.means
+        before = env.means.copy()
 
     assert jumps == pytest.approx(0.1 * 200_000, rel=0.04)  # 1 / every, times 100 rounds of 2,000 replications
     values = np.concatenate(new)

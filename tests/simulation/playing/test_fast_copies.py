@@ -98,9 +98,12 @@ def test_formula_has_the_round_and_horizon_of_its_learner(compare_paths):
     assert compare_paths(make_team().late(delay=3), agent(index_policy(own_ucb))) < 0.3
 
 
-def test_overridden_methods_and_random_ties_play_in_python(compare_paths, monkeypatch):
+def test_random_ties_leave_only_the_first_plays_to_python(compare_paths):
+    assert 0 < compare_paths(make_team(), agent("ucb1", tie="random")) < 0.2
+
+
+def test_overridden_methods_play_in_python(compare_paths, monkeypatch):
     assert compare_paths(make_team(), agent(Contrary)) == 1
-    assert compare_paths(make_team(), agent("ucb1", tie="random")) == 1
 
     monkeypatch.setattr(UCB1, "index", lambda self, t, out: np.negative(self.mean, out=out))
     assert compare_paths(make_team(), agent("ucb1")) == 1
