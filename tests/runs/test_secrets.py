@@ -155,6 +155,20 @@ def test_typed_key_is_asked_for_and_a_failure_does_not_quote_it(call, monkeypatc
     assert load("run").summary()["replications"].tolist() == [3, 0]
 
 
+def test_ids_that_look_random_stay_in_a_dict():
+    class Shop:
+        def __init__(self, n_arms, *, prices=None):
+            pass
+
+        def select_arm(self):
+            return 0
+
+        def update(self, arm, reward):
+            pass
+
+    assert not secret_filter.has_mark(agent(Shop, prices={"z9y8x7w6v5": 1.0, "a1b2c3d4e5": 2.0}).as_json())
+
+
 def test_policy_file_has_no_key_and_loads_with_the_key(monkeypatch, tmp_path):
     @register_agent("router")
     class Router:
