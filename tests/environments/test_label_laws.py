@@ -7,7 +7,6 @@ its inputs shuffled alone. Arms are compared by name, after a round trip through
 from __future__ import annotations
 
 import json
-import warnings
 from collections.abc import Mapping
 
 import networkx as nx
@@ -29,6 +28,7 @@ LABELS = {
 
 def generate_inputs(labels, rng):
     """Draw labelled input over K arms whose means are Lipschitz, linear, and unimodal on the tree."""
+    labels = pd.Index(labels, name="node")  # a shuffled index of positions needs a name
     means = pd.Series(rng.permutation(np.linspace(0.2, 0.8, K) + rng.uniform(0, 0.1, K)), labels)
     falling = means.sort_values(ascending=False).index.tolist()
     tree = nx.Graph([(falling[rng.integers(k)], falling[k]) for k in range(1, K)])
@@ -134,9 +134,7 @@ class UsedInputs(Mapping):
 
 
 def declare(declaration, inputs):
-    with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", ".*are matched by index")  # the default index meets a shuffled one
-        spec = declaration(inputs)
+    spec = declaration(inputs)
     return Spec.from_json("environment", json.loads(json.dumps(spec.as_json())))
 
 
@@ -198,7 +196,6 @@ def test_arms_have_the_values_of_their_names(kind):
         assert pairs == {(str(i), str(j)) for i, j in inputs[name].to_directed().edges}
 
 
-@pytest.mark.filterwarnings("ignore:.*are matched by index")
 @pytest.mark.parametrize("kind", ["words", "from 1"])
 @pytest.mark.parametrize("name", ["layer, weights", "layer, turns", "layer, noise", "tree", "features", "rows"])
 def test_layers_follow_when_the_inner_means_are_replaced_by_shuffled_ones(name, kind):
@@ -212,7 +209,6 @@ def test_layers_follow_when_the_inner_means_are_replaced_by_shuffled_ones(name, 
     assert describe_by_name(changed) == pytest.approx(describe_by_name(spec), rel=1e-4)
 
 
-@pytest.mark.filterwarnings("ignore:.*are matched by index")
 @pytest.mark.parametrize("kind", LABELS)
 def test_shuffling_changes_no_structured_bound(kind):
     rng = np.random.default_rng(3)

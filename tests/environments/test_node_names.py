@@ -35,7 +35,7 @@ def symmetrise(pairs):
 
 
 @pytest.mark.parametrize("form", [list, nx.Graph, lambda edges: nx.to_pandas_adjacency(nx.Graph(edges))])
-@pytest.mark.parametrize("values", [dict, pd.Series])
+@pytest.mark.parametrize("values", [dict, lambda means: pd.Series(means).rename_axis("node")])
 @pytest.mark.parametrize("labels", [("a", "b", "hub", "z"), (4, 3, 1, 2), (2, 0, 3, 1), ("10", "9", "700", "8")])
 def test_named_means_are_matched_to_nodes(form, values, labels):
     label = dict(zip(MEANS, labels, strict=True))
@@ -65,7 +65,6 @@ def test_named_means_come_from_files_or_overrides_and_allow_isolated_arms(tmp_pa
     assert list_arcs(spec) == list_arcs(make_spec(graph=EDGES).with_parameters(means=MEANS)) == symmetrise(SEEN)
 
 
-@pytest.mark.filterwarnings("ignore:.*has no self-loops")
 @pytest.mark.parametrize("options", [{}, {"margins": True}])
 def test_crosstab_is_read_by_labels(options):
     edges = pd.DataFrame(EDGES, columns=["source", "target"])

@@ -17,7 +17,7 @@ import numpy as np
 
 from ...errors import in_one_line, warn_at_caller
 from ...labels.frames import is_identifier_heading
-from ...labels.matching import are_whole, counts_rows, make_number_labels, to_label
+from ...labels.matching import are_whole, counts_rows, make_number_labels, to_label, to_names
 from .cells import find_decimal_mark, is_missing, is_text_cell, is_word, normalise_number, parse_cell, quote_cell
 from .comments import IsHeader, split_off_comments
 from .file_formats.detection import NPY, _read_columnar, decompress, split_raw_rows
@@ -26,7 +26,7 @@ from .file_formats.text_encodings import recode_to_utf8
 from .file_formats.workbooks import is_workbook
 from .files import content_of
 from .frames import convert_to_pandas, is_frame
-from .layout import find_header, fits_numeric_columns
+from .layout import FIRST_YEAR, find_header, fits_numeric_columns
 from .margins import find_summaries, is_note
 
 Line = tuple[int, list[Any]]  # the number of a row, for messages, and its cells
@@ -195,7 +195,7 @@ def split_grid(
         grid = _trim_grid(_drop_notes(_drop_titles(grid)), size, may_be_matrix=may_be_matrix and known is None)
         if known is not None or _has_header(grid, size, list_names, may_be_matrix=may_be_matrix):
             grid = _split_header_off(grid, may_be_matrix=may_be_matrix)
-    if not grid.lines:
+    if not grid.lines and not is_header(grid.header or ()):
         raise ValueError(f"{grid.name} holds no numbers")
 
     grid = grid.drop_summary_rows(lambda label: label in list_names())
@@ -305,7 +305,8 @@ def _has_header(
         return not has_words and len(set(left_column)) == len(left_column) and n_shared >= (1 if others[2:] else 2)
     if corner:
         headings = [cell if is_text_cell(cell) else "" for cell in others]
-        return is_identifier_heading(corner) or not fits_numeric_columns(["", *headings], below)
+        are_numbered = to_names(others) is None or (are_whole(others) and int(others[0]) >= FIRST_YEAR)
+        return (is_identifier_heading(corner) and are_numbered) or not fits_numeric_columns(["", *headings], below)
     if any(map(is_text_cell, others)):
         return True
 

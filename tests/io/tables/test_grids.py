@@ -134,9 +134,16 @@ def test_names_that_all_begin_like_comments_are_kept(tmp_path, header):
 
 
 @pytest.mark.parametrize(
-    "content", ["#0 1\n1 2 1\n2 3 1\n", "#from to\na b\nb c\n", "a,b\n#a,c\nb,c\n", "0,1\na,b\nb,c\n"]
+    "content",
+    [
+        "#0 1\n1 2 1\n2 3 1\n",
+        "#from to\na b\nb c\n",
+        "a,b\n#a,c\nb,c\n",
+        "0,1\na,b\nb,c\n",
+        "from,to\n5,6\n6,7\nTotal,2\n",
+    ],
 )
-def test_comment_and_header_of_pandas_are_no_edges(tmp_path, content):
+def test_comment_total_and_header_of_pandas_are_no_edges(tmp_path, content):
     (tmp_path / "edges.txt").write_text(content)
 
     assert len(read_graph(tmp_path / "edges.txt", Nodes("graph", "arm", 100)).ends) == 2
