@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ...io.store.search_tries import Outcome
 from ...secret_filter import hide_secrets
-from .calls import Caller
+from .calls import Caller, Calls
 from .command import compare_unit
 from .folder import SearchFolder
 from .items import ITEM
@@ -65,19 +66,13 @@ class Evaluator:
                 self.folder.store_outcome(slots[number], checked, self.caller.list_inputs())
             outcomes[number] = checked
 
-        try:
-            completions = self.caller.make_calls(calls)
+        with self._start_calls(calls, outcomes, keep_outcome) as completions:
             for number, settings in requests.items():
                 while number not in outcomes:
                     keep_outcome(*next(completions))
                 self.tries.append(self._as_evaluation(settings, outcomes[number]))
                 if number in calls:
                     self.callback(number + 1, self.tries[-1])
-        except KeyboardInterrupt:
-            for number, outcome in self.caller.finish_calls():
-                if number in calls and number not in outcomes and not outcome.error:  # Ctrl-C may cause an error
-                    keep_outcome(number, outcome)
-            raise
 
         if len(self.tries) >= self.patience and all(attempt.error for attempt in self.tries):
             return []
@@ -85,14 +80,36 @@ class Evaluator:
 
     def try_new_seeds(self, winners: Sequence[dict[str, Any]], n: int) -> list[list[Evaluation]]:
         """Evaluate each winner n times, with seeds that the search has not used."""
-        calls = [
-            self._make_arguments(settings, FRESH_SEED_OFFSET + self.seed + j) for settings in winners for j in range(n)
-        ]
-        outcomes = dict(self.caller.make_calls(dict(enumerate(calls))))
+        requests = [(settings, FRESH_SEED_OFFSET + self.seed + j) for settings in winners for j in range(n)]
+        stored = [self.folder.find_repeat(*request) if self.folder else None for request in requests]
+        outcomes = {k: outcome for k, outcome in enumerate(stored) if outcome}
+        calls = {k: self._make_arguments(*request) for k, request in enumerate(requests) if k not in outcomes}
+
+        def keep_outcome(k: int, outcome: Outcome) -> None:
+            checked = self._check_outcome(outcome)
+            if self.folder:
+                self.folder.store_repeat(*requests[k], checked)
+            outcomes[k] = checked
+
+        with self._start_calls(calls, outcomes, keep_outcome) as completions:
+            for completion in completions:
+                keep_outcome(*completion)
         return [
-            [self._as_evaluation(settings, self._check_outcome(outcomes[i * n + j])) for j in range(n)]
-            for i, settings in enumerate(winners)
+            [self._as_evaluation(settings, outcomes[i * n + j]) for j in range(n)] for i, settings in enumerate(winners)
         ]
+
+    @contextmanager
+    def _start_calls(
+        self, calls: Calls, kept: Container[int], keep_outcome: Callable[[int, Outcome], None]
+    ) -> Iterator[Iterator[tuple[int, Outcome]]]:
+        """Start calls, and yield their outcomes. After Ctrl-C, keep the values that are not yet among ``kept``."""
+        try:
+            yield self.caller.make_calls(calls)
+        except KeyboardInterrupt:
+            for number, outcome in self.caller.finish_calls():
+                if number in calls and number not in kept and not outcome.error:  # Ctrl-C may have caused an error
+                    keep_outcome(number, outcome)
+            raise
 
     def _make_arguments(self, settings: Mapping[str, Any], seed: int) -> dict[str, Any]:
         arguments = dict(settings)

@@ -136,6 +136,7 @@ class SearchEntry(TypedDict, total=False):
     # A search over a function or a command
     objective: str
     failed: dict[str, int]
+    repeats: dict[str, dict[str, Any]]  # the outcomes of winners with new seeds, by cell and seed
     note: str
 
 

@@ -61,6 +61,8 @@ def test_damaged_try_is_repeated_with_the_same_seed():
     first = search(noisy_objective, **options)
     min(Path("run/log").glob("*/*")).write_bytes(b"torn")
 
+    with pytest.raises(RunFolderError, match="repeating the search plays"):
+        load("run").summary()
     with pytest.warns(UserWarning, match="set aside"):
         assert [attempt.value for attempt in search(noisy_objective, **options).tries] == [
             attempt.value for attempt in first.tries
@@ -264,3 +266,22 @@ def test_space_of_a_search_over_trials_is_stored_without_secrets():
     assert decode_space(encode_space(space)) == space
     with pytest.raises(UsageError, match=r"judge\.api_key are secret"):
         decode_space({"judge.api_key": ["<secret 0123abcd>"]})
+
+
+def test_ctrl_c_keeps_the_winners_values_with_new_seeds():
+    seeds = []
+
+    def loss(n, seed):
+        seeds.append(seed)
+        if len(seeds) == 5:
+            raise KeyboardInterrupt
+        return n + seed % 7
+
+    options = {"settings": {"n": (1, 9)}, "tries": 2, "by": "random_search"}
+    with pytest.raises(KeyboardInterrupt):
+        search(loss, out="run", repeats=3, **options)
+
+    again = search(loss, out="run", repeats=3, **options).again
+
+    assert seeds[4:] == [2**31 + 2] * 2, "only the interrupted call is repeated"
+    assert again == search(loss, repeats=3, **options).again
