@@ -57,7 +57,7 @@ def test_kept_prompts_give_the_logged_loss(declare, deep, n_prompts):
         load_prompts(model, folder / "prompts")
 
 
-@pytest.mark.parametrize("method", ["prompt_tuning", "prefix_tuning", "p_tuning", "trainable_tokens"])
+@pytest.mark.parametrize("method", ["prompt_tuning", "prefix_tuning", "p_tuning", "trainable_tokens", "xlora"])
 def test_method_for_text_is_left_out_on_images(declare, method):
     with pytest.raises(UnsuitableMethod, match=f"{method} is a method for text, and cannot play on images"):
         declare("images", method=method).build().check()
