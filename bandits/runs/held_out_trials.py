@@ -399,7 +399,7 @@ def _note_unequal_tuning(groups: Sequence[Sequence[Setting]], command: str) -> E
         reason = f"had {len(most)} tries, and {_join_methods(others)} fewer" if others else ""
         if not others:
             favoured = [settings for settings in task if _has_stored_tuning(settings)]
-            others = [settings for settings in task if _has_untuned_options(settings[0].trials[0])]
+            others = [each for each in task if _has_untuned_options(each[0].trials[0]) and not _tries_options(each)]
             reason = f"had settings from an earlier tuning, but not {_join_methods(others)}" if others else ""
 
         if favoured and others:
@@ -417,7 +417,13 @@ def _has_stored_tuning(settings: Sequence[Setting]) -> bool:
     """Return whether a built-in method keeps options from an earlier tuning, which this tuning did not replace."""
     spec = settings[0].trials[0]
     method = find_method(spec)
-    return method is not None and method.built_in and not _has_new_options(spec) and spec.build().has_stored_tuning()
+    is_replaced = _has_new_options(spec) or _tries_options(settings)
+    return method is not None and method.built_in and not is_replaced and spec.build().has_stored_tuning()
+
+
+def _tries_options(settings: Sequence[Setting]) -> bool:
+    """Return whether the settings differ in an option, as those of a declared grid do."""
+    return any(path.startswith(OPTIONS) for setting in settings for path in setting.values)
 
 
 def _has_untuned_options(spec: Spec) -> bool:

@@ -253,6 +253,17 @@ def test_advice_on_tuning_names_only_baselines_that_play():
     assert advice.endswith('--sweep "*.options.omega=[A,B,C]" --sweep "*.options.strength=[A,B,C]" --tune 4')
 
 
+def test_declared_grids_of_equal_size_are_an_equal_tuning():
+    @register_restorer
+    def own_solver(model, operator, y, noise, schedule, *, omega=1.0):
+        raise NotImplementedError
+
+    trials = [trial("restore_digits", method=m, options={"omega": w}) for m in ("dps", "own_solver") for w in (2, 3)]
+
+    assert held_out_trials._note_unequal_tuning(group_settings(trials), "") == {}
+    assert "dps had 2 tries" in held_out_trials._note_unequal_tuning(group_settings(trials[:3]), "")["unequal_tuning"]
+
+
 def test_copy_of_a_baseline_is_called_untuned_and_ties_after_the_suggested_tuning(bandits, monkeypatch):
     @register_unlearner(grid=[{"weight": weight} for weight in (0.01, 0.03, 0.1, 0.3)])
     def twin(request, t, *, weight=0.1):

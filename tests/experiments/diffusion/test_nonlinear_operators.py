@@ -7,6 +7,7 @@ import pytest
 import torch
 
 from bandits import NeuralExperiment, trial
+from bandits.cli.agent_names import choose_trials
 from bandits.errors import BadParameter
 from bandits.neural.batch import Batch
 from bandits.neural.errors import OperatorError, UnsuitableMethod
@@ -193,3 +194,11 @@ def test_measurement_without_a_gradient_serves_a_solver_that_takes_none():
     (build_operator("sign", SHAPE, Noise(0, [0])).A(x).detach() * x).sum().backward()
 
     assert torch.equal(x.grad, x.sign())
+
+
+def test_operator_can_be_set_for_one_selected_task_of_the_study(model):
+    study = lookup("experiment", "inverse_problems").target.on_pixels
+
+    changed = choose_trials(study, ["box"]).override("*.operator", "phase")
+
+    assert [spec.given["operator"] for spec in changed.trials] == ["phase"] * 5
