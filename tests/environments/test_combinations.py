@@ -16,8 +16,9 @@ from bandits.simulation.job import SimulationJob
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "combinations.md"
 TEXT = """# Combinations of settings
 
-The layers [`multi_agent`](../multi-agent.md) and [`graph_feedback`](../side-observations.md) go on top of other
-environments, and [delays](../delayed-feedback.md) on top of both. A "yes" was played, with the same bits in two
+The layers [`multi_agent`](../multi-agent.md), [`graph_feedback`](../side-observations.md) and
+[`warm_start`](../stochastic.md#warm-start-from-logged-data) go on top of other environments, and
+[delays](../delayed-feedback.md) on top of these. A "yes" was played, with the same bits in two
 batch sizes. A "no" is refused with a reason.
 `python tests/environments/test_combinations.py` writes this page, and a test keeps it current.
 
@@ -28,7 +29,7 @@ graph goes inside `structured`.
 
 {environments}
 
-These environments have other actions or feedback, and UCB1 plays them in neither layer:
+These environments have other actions or feedback, and UCB1 plays them in no layer:
 {others}.
 
 ## Values of a round
@@ -43,7 +44,8 @@ arms if it has an axis of length K, or only whole numbers below K.
 
 ## Multi-agent algorithms
 
-Four learners play one bandit: `linear` for `club`, `sclub` and `dis_linucb`, and `drifting` for the others.
+Four learners play one bandit: `linear` for `club`, `sclub` and `dis_linucb`, and `drifting` for the others, or
+`bernoulli` with a warm start.
 `ucb1` stands for any single-learner agent. "No effect" means that the agent plays, but that three of the learners have
 exactly the same regret after 300 rounds as without the option. The fourth learner is the malicious one.
 
@@ -63,6 +65,10 @@ def add_learners(inner, **parameters):
     return environment("multi_agent", of=inner, n_learners=n_learners, **parameters)
 
 
+def add_warm_start(inner):
+    return environment("warm_start", of=inner, rounds=10)
+
+
 LAYERS = {
     "learners": add_learners,
     "arriving learners": partial(add_learners, arrival="random"),
@@ -71,6 +77,8 @@ LAYERS = {
     "graph": add_graph,
     "graph, delay": partial(add_graph, delay=DELAY),
     "learners, graph, delay": lambda inner: add_learners(add_graph(inner), delay=DELAY),
+    "warm start": add_warm_start,
+    "learners, graph, warm start": lambda inner: add_learners(add_warm_start(add_graph(inner))),
 }
 OPTIONS = {
     "ring with faults": {"network": "ring", "loss": 0.2, "message_delay": 1},
@@ -149,7 +157,7 @@ def format_losses():
 def write_page():
     by_environment = {}
     for entry in entries("environment"):
-        if entry.built_in and entry.name not in ("multi_agent", "graph_feedback", "gymnasium"):
+        if entry.built_in and entry.name not in ("multi_agent", "graph_feedback", "warm_start", "gymnasium"):
             inner = environment(entry.name, **entry.target.examples[0])
             by_environment[entry.name] = [
                 play_combination(layer(inner), "each_observation(learner=ucb1)" if "graph" in name else "ucb1")
@@ -162,13 +170,15 @@ def write_page():
             is_linear = entry.name in ("club", "sclub", "dis_linucb")
             inner = "linear(n_arms=4, n_features=2)" if is_linear else "drifting(n_arms=12, volatility=0.02)"
             by_agent[entry.name] = [measure_option(inner, entry.name, option) for option in OPTIONS]
+            started = add_warm_start(inner if is_linear else "bernoulli(n_arms=12, prior=uniform)")
+            by_agent[entry.name].append(play_combination(add_learners(started), declare_agent(entry.name)))
 
     layered = {name: row for name, row in by_environment.items() if "yes" in row}
     return TEXT.format(
         environments=format_table(["environment", *LAYERS], layered),
         losses=format_losses(),
         others=", ".join(f"`{name}`" for name in by_environment if name not in layered),
-        agents=format_table(["agent", *OPTIONS], by_agent),
+        agents=format_table(["agent", *OPTIONS, "warm start"], by_agent),
     )
 
 

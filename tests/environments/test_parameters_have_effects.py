@@ -24,6 +24,7 @@ REASONS = {
     "collaborative": {"peers": TOLD, "max_exchanges": TOLD},
     "multi_agent": {"peers": TOLD, "max_exchanges": TOLD},
     "structured": dict.fromkeys(["lipschitz", "low", "high", "positions"], TOLD),
+    "warm_start": {"rounds": "agents learn these rounds, and rewards do not depend on them"},
     "arms": {"interval": TOLD},
     "scored": {"not_rated": "a code that a table need not have"},
     "relaxation": {"interval": TOLD},

@@ -19,6 +19,7 @@ from ...protocol import Environment
 from ...registry import Entry
 from ..cell import Cell
 from ..playing.pairing import find_chooser
+from ..playing.warm_start.declaration import find_warm_start
 
 BOUND_COLUMN = "bound_constant"
 
@@ -49,6 +50,9 @@ def needs_own_batch(cell: Cell, environment: Environment) -> bool:
     if not supports(environment, SupportsDrawnGraphs) or not environment.draws_graphs():
         return False
     if problem.n_learners is not None:  # copies have a lane per learner, but graphs a lane per replication
+        return True
+    warm_start = find_warm_start(cell.environment)
+    if warm_start is not None and not all(map(_takes_graph_per_replication, warm_start.logger.entries)):
         return True
     if find_chooser(cell.agent) is not cell.agent:  # the learner inside sees no graph
         return False
@@ -92,6 +96,8 @@ def add_bound_column(log: dict[str, Any], cell: Cell, environment: Environment) 
     arrivals = cell.environment.arrivals
     observed_share = 1.0 if arrivals is None else arrivals.share_seen
     if not supports(environment, SupportsInstanceBounds) or observed_share is None or cell.agent.gives_answers:
+        return log
+    if find_warm_start(cell.environment) is not None:  # an agent that has logged rounds may stay below the bound
         return log
     shape = log["reward"].shape
     constants = environment.bound_constants(shape[-1])

@@ -26,6 +26,7 @@ from ..checking.observation_checks import guard_step
 from ..checking.validation import RoundValidator
 from ..playing.loop import MIN_LANES
 from ..playing.unbatched import build_batched_environment
+from ..playing.warm_start.declaration import find_warm_start
 from ..specs import Spec
 
 _FEATURE_BOUND = float(np.finfo(np.float32).max)  # bounds features of unknown range: Gymnasium warns of infinity
@@ -70,6 +71,8 @@ class Replications:
             raise BadParameter(f"the data of {spec.label} hold {traits.most_rounds:,} rounds: shorten the horizon")
         if spec.arrivals is not None:
             raise BadParameter(f"{spec.label} delays or loses rewards, but a step returns its own: leave that out")
+        if find_warm_start(spec) is not None:
+            raise BadParameter(f"{spec.label} has logged rounds, which a step cannot teach: leave out warm_start")
         if supports(self._environment, SupportsRejection) and self.problem.context is not None:
             raise BadParameter(f"{spec.label} rejects actions, which a step cannot do: for a log, use click_model")
         if reason := self.problem.why_unsupported(_SUPPORTED, _WHY_UNSUPPORTED):

@@ -16,8 +16,9 @@ from .observation_updates import ObservationUpdates
 from .rescaling import Rescaled
 from .shuffled_arms import Shuffled
 from .slate import SlateAgent
+from .warm_started import WarmStarted
 
-_WRAPPERS = (DelayedAgent, ObservationUpdates, Rescaled, Shuffled, SlateAgent)
+_WRAPPERS = (DelayedAgent, ObservationUpdates, Rescaled, Shuffled, SlateAgent, WarmStarted)
 
 
 class Estimated:
