@@ -6,9 +6,9 @@ Built-in classes reuse their arrays in every round. A plain class needs no such 
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import cache
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 import numpy as np
 
@@ -16,17 +16,15 @@ from ..fast_paths import has_user_methods
 from ..feedback import Feedback
 from ..feedback_graph import Revealed
 from ..numerics.capture import ROUND
-
-if TYPE_CHECKING:
-    from .specs import Spec
+from ..registry import Entry
 
 T = TypeVar("T")
 
 
-def list_keepers(*specs: Spec) -> set[str]:
-    """Return the kinds, "agent" or "environment", of the specifications in which a user's method on arrays runs."""
-    entries = (entry for spec in specs for entry in spec.entries if not entry.built_in)
-    return {entry.kind for entry in entries if not isinstance(entry.target, type) or has_user_methods(entry.target)}
+def list_keepers(entries: Iterable[Entry]) -> set[str]:
+    """Return the kinds, "agent" or "environment", of the classes in which a user's method on arrays runs."""
+    own = (entry for entry in entries if not entry.built_in)
+    return {entry.kind for entry in own if not isinstance(entry.target, type) or has_user_methods(entry.target)}
 
 
 def copy_arguments(method: Callable[..., T]) -> Callable[..., T]:
@@ -40,15 +38,16 @@ def copy_round_value(value: Any) -> Any:
         return value.copy(order="K")
     if value is None:
         return None
-    if type(value) is Feedback and value.observations is value.costs is value.extras is None:  # the usual case
+    if type(value) is Feedback and value.observations is None and value.costs is None and value.extras is None:
         return Feedback(copy_round_value(value.reward), copy_round_value(value.regret))
     if isinstance(value, Revealed):
         return Revealed(*map(copy_round_value, value))
     if not isinstance(value, Feedback):
         return copy.deepcopy(value)
 
-    twin = object.__new__(type(value))
-    for name in (*_list_slots(type(value)), *getattr(value, "__dict__", ())):
+    cls: type = type(value)
+    twin: Any = object.__new__(cls)
+    for name in (*_list_slots(cls), *getattr(value, "__dict__", ())):
         object.__setattr__(twin, name, copy_round_value(getattr(value, name, None)))
     return twin
 

@@ -130,7 +130,7 @@ def _play_rounds(environment: Environment, player: Agent, cell: Cell, replicatio
         context = _copy_first_lane(new_context)
         return player.act(t, new_context)
 
-    keepers = list_keepers(cell.agent, cell.environment)
+    keepers = list_keepers((*cell.agent.entries, *cell.environment.entries))
     act, step, update = guard_round(
         act_and_keep_context, player.update, environment, validator, MIN_LANES, replication, keepers
     )

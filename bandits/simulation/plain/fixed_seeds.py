@@ -9,14 +9,16 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from itertools import islice
+from typing import Any
 
 import numpy as np
 
 from ...errors import PlayError
 from ...numerics.held_generators import list_own_generators, read_generator_state, separate_generator
+from ..checking.binding_notes import report
 from .adapter import Adapter
 from .binding import Binding
-from .notes import name_class, report
+from .notes import name_class
 
 _SPARE_OFFSET = 0x9E3779B1  # leads to a seed that differs in low and high bits
 _REMEDIES = {
@@ -64,7 +66,8 @@ def _has_seed(generator: object, seed: int) -> bool:
     """Return whether a generator is the engine's ``rng``, or another one that was made from this seed."""
     if not isinstance(generator, np.random.Generator):
         return False
-    return np.array_equal(getattr(generator.bit_generator.seed_seq, "entropy", None), seed)
+    entropy: Any = getattr(generator.bit_generator.seed_seq, "entropy", None)
+    return np.array_equal(entropy, seed)
 
 
 class FixedSeeds:

@@ -12,8 +12,9 @@ from typing import Any
 
 from ....errors import BadParameter
 from ....protocol import Problem, method
+from ...checking.binding_notes import report
 from ..calls import Call, format_signature, is_required, list_parameters
-from ..notes import LISTED_NAMES, report
+from ..notes import LISTED_NAMES
 from ..offers import CONTEXT_ROLES, EXTRA, is_returned
 from ..roles import ALIASES, ROLES, is_name_for_role
 from .constructors import ConstructorReading
@@ -55,7 +56,7 @@ def _is_placeholder(parameter: Parameter, role: str) -> bool:
     if HYPERPARAMETER.fullmatch(name) or type(default) not in (int, float, type(None)):
         return False
     if not is_name_for_role(role, name):  # only its position speaks for the role
-        return default == 0
+        return bool(default == 0)
     return default in (None, 0) or (len(name) > 1 and default in (-1, 1))
 
 

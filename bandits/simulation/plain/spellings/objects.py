@@ -7,7 +7,8 @@ from dataclasses import replace
 from typing import Any
 
 from ....protocol import Problem
-from ..notes import name_class, report
+from ...checking.binding_notes import report
+from ..notes import name_class
 from ..offers import list_unoffered_roles
 from ..problems import read_problem, split_problem
 from .classes import Reading
