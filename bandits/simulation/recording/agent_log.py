@@ -18,6 +18,7 @@ import numpy as np
 from ...errors import BadParameter, PlayError
 from ...interfaces import SupportsLogColumns, find_optional_methods, supports
 from ...numerics.arrays import BoolArray, FloatArray
+from ...numerics.capture import call_later
 from ...protocol import Agent, Problem
 from ..checking.used_names import can_return_value
 from ..delays.agent import DelayedAgent
@@ -30,11 +31,22 @@ from ..wrappers.observation_updates import ObservationUpdates
 from ..wrappers.rescaling import Rescaled
 from ..wrappers.shuffled_arms import Shuffled
 from ..wrappers.slate import SlateAgent
+from ..wrappers.warm_started import WarmStarted
 
 Columns = dict[str, FloatArray]  # each in the shape of a reward, or with a further first axis, such as the arms
 AgentLog = Callable[[int], Columns]
 
-_WRAPPERS = (ArrivingCopies, Copies, DelayedAgent, Estimated, ObservationUpdates, Rescaled, Shuffled, SlateAgent)
+_WRAPPERS = (
+    ArrivingCopies,
+    Copies,
+    DelayedAgent,
+    Estimated,
+    ObservationUpdates,
+    Rescaled,
+    Shuffled,
+    SlateAgent,
+    WarmStarted,
+)
 
 
 class AgentColumn(str):
@@ -99,6 +111,9 @@ def _find_log(player: Agent, n_arms: int, shape: tuple[int, ...]) -> AgentLog | 
         if inner is None:
             return None
         return partial(_unshuffle_arms, inner, player, n_arms)
+    if isinstance(player, WarmStarted):
+        inner = _find_log(player.agent, n_arms, shape)
+        return None if inner is None else partial(call_later, player.rounds, inner)
     if isinstance(player, _WRAPPERS):
         return _find_log(player.agent, n_arms, shape)
 

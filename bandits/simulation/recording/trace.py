@@ -12,7 +12,7 @@ from ...errors import PlayError
 from ...fast_paths import is_built_in
 from ...interfaces import SupportsPropensities, SupportsRecommendation, supports
 from ...numerics.arrays import FloatArray, IntArray
-from ...numerics.capture import ROUND, launch, launch_if
+from ...numerics.capture import ROUND, call_later, launch, launch_if
 from ...numerics.kernels import lean_kernel, unsigned
 from ...protocol import Abilities, Agent, Problem
 from ...registry import AdapterBase
@@ -23,6 +23,7 @@ from ..wrappers.estimates import Estimated
 from ..wrappers.observation_updates import ObservationUpdates
 from ..wrappers.rescaling import Rescaled
 from ..wrappers.shuffled_arms import Shuffled
+from ..wrappers.warm_started import WarmStarted
 
 
 class Traced:
@@ -56,11 +57,16 @@ class Traced:
         self._actions = np.full((len(checkpoints), *action_shape), -1, dtype=np.int32)
 
         self._shuffled: Shuffled | None = None
-        while isinstance(agent, DelayedAgent | Estimated | ObservationUpdates | Rescaled | Shuffled):
+        logged_rounds = 0
+        while isinstance(agent, DelayedAgent | Estimated | ObservationUpdates | Rescaled | Shuffled | WarmStarted):
+            if isinstance(agent, WarmStarted):
+                logged_rounds = agent.rounds
             if isinstance(agent, Shuffled):
                 self._shuffled = agent
             agent = agent.agent
         self._distribution = None if arms_per_round else _find_action_distribution(agent)
+        if logged_rounds and self._distribution is not None:
+            self._distribution = partial(call_later, logged_rounds, self._distribution)
         self._is_built_in = is_built_in(agent.act) and not isinstance(agent, AdapterBase)
         self._propensities = np.full((len(checkpoints), size), 1.0 if is_deterministic(agent) else np.nan)
 
