@@ -81,7 +81,7 @@ def is_outlier(payouts: FloatArray, mean: float, variance: float, b: int) -> boo
     n_close = 0
     for arm in range(n_arms):
         n_close += get_mean(payouts, arm, b) > least_close_mean
-    return 2 * n_close >= n_arms
+    return bool(2 * n_close >= n_arms)
 
 
 @kernel
