@@ -9,9 +9,9 @@ import numpy as np
 from ...errors import UnsupportedProblem
 from ...interfaces import SupportsEstimate, SupportsRecommendation, SupportsRewardEstimates, supports
 from ...protocol import Agent, Environment, Feedback, FloatArray, IntArray, Problem, method
+from ..checking.binding_notes import report
 from ..delays.agent import DelayedAgent
 from ..plain.hooks import EnvironmentLog
-from ..plain.notes import report
 from .observation_updates import ObservationUpdates
 from .rescaling import Rescaled
 from .shuffled_arms import Shuffled
