@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from bandits import agent, environment, search, simulate
+from bandits import agent, environment, load, search, simulate
+from bandits.analysis.results.trials.metric_log import MetricLog
 from bandits.cli.export import as_latex
 from bandits.text.label_reader import parse_label
 from bandits.text.labels import (
@@ -113,3 +114,11 @@ def test_any_text_prints_as_it_was_read():
 
         assert parse_label(text, [make_text("a, a")]) == text
         assert wrap_label(text, 1000) == text.removesuffix(" ")
+
+
+def test_trial_is_selected_in_a_figure_by_one_setting(tmp_path):
+    search(lambda kind, n: n, {"kind": ["a, b", "c"], "n": [1, 2]}, tries=4, by="random_search", out=tmp_path)
+
+    view = MetricLog(load(tmp_path), ["value"]).select(["kind=a, b"])
+
+    assert [cell.agent_parameters["kind"] for cell in view.cells] == ["a, b"] * 2
