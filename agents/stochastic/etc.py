@@ -24,7 +24,7 @@ import numpy as np
 from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import interpret_if, launch
-from bandits.numerics.kernels import kernel, lane_of, log, power, unsigned
+from bandits.numerics.kernels import kernel, lane_of, lean_kernel, log, power, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
@@ -70,15 +70,14 @@ class ETC(IndexPolicy):
         self._explores = True
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        if self._explores:
-            interpret_if(partial(_can_commit, self.committed, self.pulls, self.m, t), self._commit, t)
-        launch(_choose, self.committed, len(self.mean), t, self._action)
+        interpret_if(partial(_choose, self.committed, self.pulls, self.m, t, self._action), self._commit, t)
         return self._action
 
     def _commit(self, t: int) -> None:
         ready = (self.committed < 0) & (self.pulls >= self.m).all(axis=0)
         self.committed[ready] = self.largest(t, self.mean)[ready]
         self._explores = bool((self.committed < 0).any())
+        _choose(self.committed, self.pulls, self.m, t, self._action)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         """Learn from the rewards of the replications that still explore."""
@@ -90,24 +89,25 @@ class ETC(IndexPolicy):
 
 
 @kernel
-def _can_commit(committed: IntArray, pulls: FloatArray, m: int, t: int) -> bool:
-    """Return whether a replication that explores has m rewards of every arm. Rewards may be late or missing."""
-    if t <= m * len(pulls):
-        return False
-    is_ready = False
-    for b in range(committed.size):
-        is_ready |= committed[b] < 0 and pulls[:, b].min() >= m
-    return is_ready
-
-
-@kernel
-def _choose(committed: IntArray, n_arms: int, t: int, action: IntArray) -> None:
-    arm_in_turn = (t - 1) % n_arms
+def _choose(committed: IntArray, pulls: FloatArray, m: int, t: int, action: IntArray) -> bool:
+    """Write the arms of round t. Return whether a replication can commit: it has m rewards of every arm."""
+    n_exploring = 0
     for b in range(action.size):
-        action[b] = arm_in_turn if committed[b] < 0 else committed[b]
+        action[b] = committed[b]
+        n_exploring += committed[b] < 0
+    if n_exploring == 0:
+        return False
+
+    can_commit = False
+    arm_in_turn = (t - 1) % len(pulls)
+    for b in range(action.size):
+        if committed[b] < 0:
+            action[b] = arm_in_turn
+            can_commit |= t > m * len(pulls) and pulls[:, b].min() >= m  # rewards may be late or missing
+    return can_commit
 
 
-@kernel
+@lean_kernel
 def _learn(
     mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, committed: IntArray,
     action: IntArray, reward: FloatArray, lanes: IntArray | None,
