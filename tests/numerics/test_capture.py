@@ -12,6 +12,8 @@ from bandits.numerics.call_table import FINISHED, CallTable, can_run_call_tables
 from bandits.numerics.capture import (
     ROUND,
     Capture,
+    capture_prefix,
+    capture_turns,
     evaluate,
     interpret_if,
     launch,
@@ -213,3 +215,46 @@ def test_numba_without_function_addresses_is_detected(monkeypatch):
     monkeypatch.delattr("numba.core.codegen.JITCodeLibrary.get_pointer_to_function")
     assert not can_run_call_tables.__wrapped__()
     assert numba_internals.lost == {"calling kernels by their address"}
+
+
+@kernel
+def count_down(left, t):
+    """Return the rounds t - 2, t - 1 and t if ``left`` is 3, and then 0."""
+    left[0] -= 1
+    return t - left[0] if left[0] >= 0 else 0
+
+
+@pytest.mark.parametrize(("n_turns", "digits"), [(0, 7), (1, 77), (3, 56077)])
+def test_turns_have_rounds_of_their_own_also_in_python(n_turns, digits):
+    number, seen = np.zeros(1, np.int64), []
+
+    def take_turn():
+        launch(append_digit, number, ROUND)
+        interpret_if(partial(divides, 3, ROUND), lambda t: (seen.append(t), append_digit(number, 0)), ROUND)
+
+    with Capture() as capture:
+        capture_turns(partial(count_down, np.full(1, n_turns), ROUND), take_turn)
+        launch(append_digit, number, ROUND)
+    table = CallTable(capture.launches)
+    row = -1
+    while (row := run_rows(table.rows, table.words, 7, row + 1)) != FINISHED:
+        table.launches[row].run_in_python(table.get_round(row))
+
+    assert number[0] == digits
+    assert seen == ([6] if n_turns == 3 else [])
+
+
+@kernel
+def get_length(t):
+    return t
+
+
+@pytest.mark.parametrize(("t", "total"), [(0, 0), (1, 1), (3, 7)])
+def test_kernel_sees_only_a_prefix(t, total):
+    number = np.zeros(1, np.int64)
+    with Capture() as capture:
+        launch(add_digits, capture_prefix(np.array([1, 2, 4, 8]), partial(get_length, ROUND)), 0, number)
+
+    run_round(capture, t)
+
+    assert number[0] == total

@@ -15,7 +15,7 @@ import pytest
 from bandits import Streams
 from bandits.errors import BadParameter
 from bandits.numerics import philox
-from bandits.numerics.kernels import kernel
+from bandits.numerics.kernels import argmax_random, kernel
 from bandits.numerics.streams import STREAM_NUMBERS
 
 SIZE = 1009  # prime, so that no vector width divides it
@@ -357,3 +357,15 @@ def test_permutation_is_the_same_in_a_kernel(t):
     permute_all(stream.key, t, permutation)
 
     assert np.array_equal(permutation, stream.permutation(t, 7))
+
+
+def test_ties_are_broken_as_by_the_whole_table_of_uniforms():
+    stream = Streams(4, 300, first=9).ties
+    index = np.random.default_rng(0).integers(0, 4, (7, 300)).astype(np.float64)
+    chosen, expected = np.zeros((2, 300), dtype=np.int64)
+
+    stream._choose_largest(5, index, chosen, np.empty(300))
+    argmax_random(index, stream.uniforms(5, 7), expected, np.empty(300))
+
+    np.testing.assert_array_equal(chosen, expected)
+    assert (chosen != index.argmax(axis=0)).any()

@@ -49,10 +49,10 @@ def have_loops_agreed(cell: Cell, n_arms: int) -> bool:
 def _plan_comparison(cell: Cell, n_arms: int) -> tuple[int, Hashable]:
     """Return the number of rounds to compare, and the key of the verdict."""
     arrivals = cell.environment.arrivals
-    delay = 0 if arrivals is None else arrivals.constant
-    initial_rounds = n_arms * (1 + delay)  # an arm is played until its first reward arrives
+    wait = 1 if arrivals is None else int(arrivals.usual)
+    initial_rounds = n_arms * wait  # an arm is played until its first reward arrives
     rounds = min(cell.horizon, initial_rounds + _ROUNDS)
-    return rounds, (_make_cache_key(cell.agent), _make_cache_key(cell.environment), cell.problem_kind, delay, rounds)
+    return rounds, (_make_cache_key(cell.agent), _make_cache_key(cell.environment), cell.problem_kind, wait, rounds)
 
 
 @memoised

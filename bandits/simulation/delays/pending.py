@@ -62,10 +62,15 @@ class Turns(NamedTuple):
 _LEFT, _TURNS, _TAKEN = range(3)
 
 
+def count_blocks_per_round(size: int, n_delays: int) -> int:
+    """Return the most blocks that the plays of one round can need, if they have at most this many different delays."""
+    return min(size, n_delays + size // _BLOCK_SIZE)
+
+
 @lean_kernel
-def lacks_blocks(n_free: IntArray, size: int) -> bool:
-    """Return whether fewer blocks are free than a round can need, which is one for each replication."""
-    return bool(n_free[0] < size)
+def lacks_blocks(n_free: IntArray, n_needed: int) -> bool:
+    """Return whether fewer blocks are free than a round can need."""
+    return bool(n_free[0] < n_needed)
 
 
 @lean_kernel
@@ -73,7 +78,7 @@ def store_plays(
     entries: IntArray, next_block: IntArray, last_block: IntArray, n_plays: IntArray, n_free: IntArray,
     t: int, delay: FloatArray, action: IntArray, values: IntArray,
 ) -> None:  # fmt: skip  # the buffer, and then the round
-    """Store the plays of round t. ``values`` (n, B) has the words of the reward and of the notes."""
+    """Store the plays of round t, for which blocks must be free. ``values`` (n, B) has the reward and the notes."""
     for b in range(action.size):
         if not delay[b] < n_plays.size - t:
             continue
