@@ -1,7 +1,7 @@
 """CPU time of studies with many instances or users, and the peak memory of large logs.
 
     python benchmarks/speed/large_studies.py instances arrivals    # a minute
-    python benchmarks/speed/large_studies.py logs                  # seven minutes and 3 GB of disk; Linux only
+    python benchmarks/speed/large_studies.py logs                  # five minutes and 8 GB of disk; Linux only
 
 The times of simulations are without compilation.
 """
@@ -63,7 +63,7 @@ def measure_logs() -> None:
             measure_process("-m", "bandits", "run", *study, "--replications", str(replications), "--out", run)
             print(f"{4_000 * replications:,} rows")
             print("  to_pandas:", measure_process("-c", f"import bandits; bandits.load({run!r}).to_pandas()"))
-            for name in ("log.csv", "log.parquet"):
+            for name in ("log.csv", "log.jsonl", "log.parquet"):
                 export = "-m", "bandits", "export", run, "--table", "log", "--out", f"{run}/{name}"
                 print(f"  {name}:", measure_process(*export), flush=True)
 

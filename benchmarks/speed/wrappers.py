@@ -26,7 +26,6 @@ WORKLOADS = {  # environment, horizon and replications
     "information_index": (CYCLE, 10_000, 20),
     "lp_thompson": (CYCLE, 10_000, 20),
 }
-RANDOM_DELAY_HORIZON = 1_500  # these runs play in Python
 
 
 def measure_round(world: Spec, name: str, horizon: int, replications: int, shuffle_arms: bool = False) -> str:
@@ -51,7 +50,7 @@ def main(names: list[str]) -> None:
         plain = measure_round(world, name, horizon, replications)
         shuffled = "" if world is CYCLE else measure_round(world, name, horizon, replications, shuffle_arms=True)
         constant = measure_round(world.late(delay=100), name, horizon, replications)
-        random = measure_round(world.late(delay="exponential:50"), name, RANDOM_DELAY_HORIZON, replications)
+        random = measure_round(world.late(delay="exponential:50"), name, horizon, replications)
         print(row.format(name, plain, shuffled, constant, random))
 
 
