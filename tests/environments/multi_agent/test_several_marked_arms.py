@@ -121,7 +121,7 @@ def test_array_of_other_things_than_arms_is_refused(arms, message):
 
 
 @pytest.mark.filterwarnings("ignore:.*plays in Python")
-@pytest.mark.parametrize(("learner", "compiled"), [(InArray, False), slow(InArray, True), slow(CopiedToArray, True)])
+@pytest.mark.parametrize(("learner", "compiled"), [(InArray, False), slow(InArray, True)])
 def test_marks_that_an_array_drops_are_refused_even_without_liars(learner, compiled):
     register_agent("unmarked", compiled=compiled)(learner)
     team = environment("multi_agent", of=environment("bernoulli", means=[0.1, 0.2, 0.3, 0.4, 0.5]), n_learners=2)
@@ -130,13 +130,14 @@ def test_marks_that_an_array_drops_are_refused_even_without_liars(learner, compi
         play("unmarked", team)
 
 
-def test_marks_that_are_never_sent_get_a_stored_warning():
-    class Counting(InArray):
-        def send(self, t):
-            return np.array([len(self.view.as_arm(self.top)) + 100])
+@pytest.mark.filterwarnings("ignore:.*plays in Python")
+@pytest.mark.parametrize(("learner", "compiled"), [(CopiedToArray, False), slow(CopiedToArray, True)])
+def test_marks_that_are_never_sent_get_a_stored_warning(learner, compiled):
+    register_agent("unmarked", compiled=compiled)(learner)
+    with pytest.warns(UserWarning, match=r"send view\.as_arm\(arms\)"):
+        log = play("unmarked")
 
-    with pytest.warns(UserWarning, match="none of its messages has a marked arm"):
-        play(Counting)
+    assert "none of its messages has a marked arm" in str(log)
 
 
 def test_mark_that_is_sent_only_in_the_last_round_gets_no_warning():

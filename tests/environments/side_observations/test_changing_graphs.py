@@ -7,7 +7,7 @@ import pytest
 
 from bandits import Experiment, Problem, Streams, agent, environment, register_agent, register_environment, simulate
 from bandits.agents import UCBN, Exp3SET
-from bandits.errors import PlayError, UnsupportedProblem
+from bandits.errors import BadParameter, PlayError, UnsupportedProblem
 from bandits.simulation.job import SimulationJob
 
 K, T, R = 5, 40, 3
@@ -278,7 +278,7 @@ def test_probabilities_are_no_graph():
 
 
 @pytest.mark.parametrize("change", [1, T - 1])
-def test_changing_adjacency_without_a_round_keeps_the_first_graph_with_one_warning(change):
+def test_changing_adjacency_without_a_round_is_refused_unless_the_layer_has_a_graph(change):
     class Frozen(Drawn):
         graph = LOOPS
 
@@ -291,8 +291,6 @@ def test_changing_adjacency_without_a_round_keeps_the_first_graph_with_one_warni
     def play(**parameters):
         return simulate(on_graphs(Frozen, **parameters), ["ucb_n", "exp3_set"], horizon=T, replications=R).to_pandas()
 
-    with pytest.warns(UserWarning, match=r"write adjacency\(t\)") as caught:
-        rows = play()
-
-    assert len(caught) == 1
-    assert rows["reward"].equals(play(graph=LOOPS)["reward"])
+    with pytest.raises(BadParameter, match=r"write adjacency\(t\)"):
+        play()
+    assert play(graph=LOOPS)["t"].max() == T
