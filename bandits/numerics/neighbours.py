@@ -39,7 +39,8 @@ def nearest(points: FloatArray, count: int) -> IntArray:
 
     is_self = closest == np.arange(len(points))[:, None]
     is_self[:, -1] |= ~is_self.any(axis=1)  # a point with many earlier copies is not in its own row
-    return closest[~is_self].reshape(len(points), size - 1)
+    neighbours: IntArray = closest[~is_self].reshape(len(points), size - 1)
+    return neighbours
 
 
 def _search_tree(points: FloatArray, size: int) -> Iterator[list[int]]:

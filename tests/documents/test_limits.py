@@ -29,6 +29,7 @@ CONSTANTS = [
     ("bandits/applications/design/columns.py", "MAX_VARIANTS"),
     ("environments/episodic/_observations.py", "_MAX_FEATURES"),
     ("agents/stochastic/bayes_optimal.py", "MAX_HORIZON"),
+    ("bandits/simulation/cells/history_size.py", "USUAL_LIMIT"),
     ("agents/combinatorial/escb.py", "MAX_SLATES"),
     ("agents/active_learning/leverage_sampling.py", "MAX_TERMS"),
     ("agents/contextual/net_elimination.py", "MOST_POINTS"),

@@ -9,9 +9,10 @@ import ast
 import json
 import os
 import warnings
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from pathlib import Path
+from typing import cast
 
 from ...errors import RunFolderError
 from ...io.plugins.inputs import (
@@ -139,7 +140,9 @@ def _may_change_values(entry: Input) -> bool:
 def _select_changed(reads: Iterable[Input]) -> list[Input]:
     """Return the inputs that have another state. A path that is gone may lie on a node, or the project has moved."""
     present = (entry for entry in reads if entry.kind in VARIABLE_KINDS or Path(entry.name).exists())
-    return sorted((entry for entry in present if find_change([entry])), key=lambda entry: len(entry.name))
+    return sorted(
+        (entry for entry in present if find_change([cast("Sequence[str]", entry)])), key=lambda entry: len(entry.name)
+    )
 
 
 def _has_changed(current: dict[str, str | None], name: str, previous: str | None) -> bool:
