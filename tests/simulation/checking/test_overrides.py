@@ -181,7 +181,7 @@ def test_subclass_keeps_the_compiled_loop_only_without_overridden_behaviour(body
 def test_edit_in_a_copied_agent_file_takes_effect():
     source = Path(inspect.getfile(UCB1)).read_text()
     source = source.replace("from .._", "from bandits.agents._").replace('"ucb1"', '"copy"')
-    exec(source.replace("exploration_factor(t, self.c)", "exploration_factor(t, 50.0)"), {"__name__": __name__})
+    exec(source.replace("exploration_factor, t, self.c", "exploration_factor, t, 50.0"), {"__name__": __name__})
     expected = play(COINS, agent("ucb1", c=50.0), compiled=False)
 
     np.testing.assert_array_equal(play(COINS, agent("copy"), compiled=True), expected)
