@@ -26,6 +26,7 @@ from ._regression.bad_arms import add_payouts, add_payouts_of_rows, is_surely_ba
 from ._regression.packed import take
 from ._regression.payouts import allocate_payouts
 from ._regression.ridge import Posterior, Ridge
+from ._regression.stakes import find_largest_mean
 from ._regression.standardised import FADING, FLAT, POOLING, FeatureScales, Moments, Prior, observe
 
 
@@ -348,7 +349,8 @@ def force(
         if fit is not None and lacks:
             payouts, radius, n = fit
             noise = radius[b] * radius[b] / compute_beta_squared(len(pulls), n[b], n_varying[b])
-            lacks = not is_surely_bad(payouts, arm, b, scores[:, b].max() - scores[arm, b], leverage, noise, n[b])
+            gap = find_largest_mean(scores, b) - scores[arm, b]
+            lacks = not is_surely_bad(payouts, arm, b, gap, leverage, noise, n[b])
         if lacks and np.isfinite(scores[arm, b]):
             scores[arm, b] = HUGE
 

@@ -404,6 +404,7 @@ def backdate(folder):
     record = json.loads(file.read_text())
     del record["crc32"]
     record["versions"]["bandits"] = "0.18.0"
+    record["schema"] = 1
     record["experiment"].pop("texts", None)
     file.write_text(json.dumps(record))
 
