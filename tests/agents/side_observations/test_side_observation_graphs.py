@@ -53,7 +53,17 @@ def test_renumbering_the_arms_does_not_change_the_mean_regret(name):
 
 
 def test_renumbering_check_detects_an_agent_that_prefers_low_numbers():
-    assert compute_renumbering_p_value(agent("always", arm=1), *PAIRS) < 1e-9
+    class FirstTwo:
+        def __init__(self, rng):
+            self.rng = rng
+
+        def select_arm(self):
+            return int(self.rng.random() < 0.8)
+
+        def update(self, arm, reward):
+            pass
+
+    assert compute_renumbering_p_value(agent(FirstTwo), *PAIRS) < 1e-9
 
 
 @pytest.mark.parametrize("name", ["pooled_thompson", "pooled_ucb", "information_index", "horizon_index"])
