@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from typing import Any
 
 import numpy as np
@@ -9,6 +10,8 @@ from numpy.typing import NDArray
 
 from bandits import checks
 from bandits.numerics.arrays import zeros
+from bandits.numerics.capture import launch
+from bandits.numerics.kernels import copy_vector, kernel
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
 
@@ -44,21 +47,43 @@ class History:
         self.reward = zeros((size, 0))
         self.model = zeros((size, 0), np.int64)
 
-    def append(self, model: IntArray, x: FloatArray, reward: FloatArray, seen: BoolArray) -> IntArray:
-        """Store x (d, B) and the reward in the lanes that are ``seen`` and have room, and return these lanes."""
-        if self._limit is not None:
-            seen = seen & (self.count < self._limit)
-        lanes = np.flatnonzero(seen)
-        rows = self.count[lanes]
+    @property
+    def limit(self) -> int:
+        """The number of observations at which a lane stops storing."""
+        return self._limit or sys.maxsize
 
-        if (rows == self.reward.shape[1]).any():
+    def make_room(self) -> None:
+        """Enlarge the arrays if a lane is full, and below the limit."""
+        if needs_room(self.count, self.reward.shape[1], self.limit):
             capacity = choose_capacity(self.reward.shape[1], self._limit)
             self.features = enlarge(self.features, capacity)
             self.reward = enlarge(self.reward, capacity)
             self.model = enlarge(self.model, capacity)
 
-        self.features[lanes, rows] = x.T[lanes]
-        self.reward[lanes, rows] = reward[lanes]
-        self.model[lanes, rows] = model[lanes]
-        self.count[lanes] += 1
-        return lanes
+    def append(self, n_models: int, action: IntArray, x: FloatArray, reward: FloatArray, seen: BoolArray) -> BoolArray:
+        """Store x (d, B) and the reward in the lanes that are ``seen`` and below the limit, and mark these lanes."""
+        self.make_room()
+        is_stored = np.empty(seen.size, dtype=np.bool_)
+        arrays = self.count, self.features, self.reward, self.model
+        launch(_append, *arrays, self.limit, n_models, action, x, reward, seen, is_stored)
+        return is_stored
+
+
+@kernel
+def needs_room(count: IntArray, capacity: int, limit: int) -> bool:
+    """Return whether some lane cannot store its next observation."""
+    return bool(count.max() == capacity < limit)
+
+
+@kernel
+def _append(
+    count: IntArray, features: FloatArray, rewards: FloatArray, models: IntArray, limit: int, n_models: int,
+    action: IntArray, x: FloatArray, reward: FloatArray, seen: BoolArray, is_stored: BoolArray,
+) -> None:  # fmt: skip  # the history, and then the round
+    for b in range(count.size):
+        is_stored[b] = seen[b] and count[b] < limit
+        if is_stored[b]:
+            copy_vector(x[:, b], features[b, count[b]])
+            rewards[b, count[b]] = reward[b]
+            models[b, count[b]] = action[b] % n_models
+            count[b] += 1

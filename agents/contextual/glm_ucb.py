@@ -88,13 +88,11 @@ class GLMUCB(LogisticPolicy):
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         """Store the observation, add it to V, and refit the played model."""
         history = self.history
-        lanes = history.append(self._get_model(action), self._chosen, reward, weight > 0.0)
-        is_stored = np.zeros(action.size)
-        is_stored[lanes] = 1.0
-        super().learn(t, action, reward, is_stored)
+        is_stored = history.append(len(self.models.gram), action, self._chosen, reward, weight > 0.0)
+        super().learn(t, action, reward, is_stored.astype(np.float64))
 
         observations = history.count, history.features, history.reward, history.model
-        _refit(*observations, lanes, self.refit_every, self.models.ridge, self.theta)
+        _refit(*observations, np.flatnonzero(is_stored), self.refit_every, self.models.ridge, self.theta)
 
 
 @register_agent("ucb_glm", source="Li, Lu and Zhou (2017), after third-party code")

@@ -34,7 +34,7 @@ AGENTS_IN_PYTHON = {
         "bootstrapped_dqn cma dqn lora_linucb nelder_mead neural_linear neural_thompson neural_thompson_auto "
         "neural_ucb neural_ucb_auto nsga2 projection_ensemble pypop7 random_search tpe"
     ),
-    "arrays grow with the observations": "glm_ucb glr_kl_ucb kernel_ts kernel_ucb rb_sda ucb_glm",
+    "arrays grow with the observations": "glm_ucb glr_kl_ucb rb_sda ucb_glm",
     "the kernels of a round take longer than Python's calls": "gp_thompson gp_ucb ids pooled_ids",
     "they wrap another agent": "centralised each_observation full_sharing",
     "they ask the environment for its best arm": "always oracle",
@@ -77,6 +77,8 @@ ON_GRAPHS = "bandits.agents.side_observations."
 # Agents that leave the loop under random delays. Teams do so under any delay of rewards.
 DELAYED_IN_PYTHON = {
     "hashed_ucb": "it replaces its arrays, which the loop allows only at the end of a round",
+    "kernel_ts": "the same",
+    "kernel_ucb": "the same",
     "stacked_ucb": "the same",
     "ucb_lp": "its observations wait as a table",
 }
