@@ -95,7 +95,8 @@ def has_mark(data: object) -> bool:
 
 def note_secrets(data: object) -> None:
     """Remember the secrets in source code or in plain data, so that a message which quotes one is filtered, too."""
-    replace_secrets(data, note_secret)
+    with suppress(RecursionError):  # such a value is refused where it is used
+        replace_secrets(data, note_secret)
 
 
 def note_secret(secret: str) -> str:
@@ -251,6 +252,7 @@ class _Filter:
 
 def _holds_only_numbers(items: Iterable[Any]) -> bool:
     """Return whether nested lists hold no text. This is much quicker than a walk through a large matrix."""
-    while (types := set(map(type, items))) == {list}:
-        items = list(chain.from_iterable(items))
-    return types <= {int, float, bool}
+    for _ in range(3):  # a list may contain itself
+        if set(map(type, items)) == {list}:
+            items = list(chain.from_iterable(items))
+    return set(map(type, items)) <= {int, float, bool}

@@ -92,7 +92,7 @@ def set_differing_cells_apart(folders: Sequence[RunFolder]) -> None:
     """Give a cell its own key and label where an earlier run has played the cell with other code or inputs."""
     views = [folder for folder in folders if isinstance(folder, RunView)]
     variants: dict[object, list[tuple[Provenance, str]]] = defaultdict(list)  # of each setting, with their tags
-    messages = {}
+    messages: dict[str, None] = {}
     names = [view.place.rstrip("/").rpartition("/")[2] for view in views]
     for view, name in zip(views, names, strict=True):
         for key, setting, provenance in _list_user_cells(view):
@@ -127,7 +127,7 @@ def _list_user_cells(view: RunView) -> list[tuple[str, object, Provenance]]:
         for key in entry["cells"]:
             definitions[key].append(entry)
 
-    cells = []
+    cells: list[tuple[str, object, Provenance]] = []
     for row in view.cells().to_pylist():
         if (key := row["cell"]) in definitions and (parts := view.listed(key)):
             provenance = Provenance(view.place, record, definitions[key], [view.read_part_metadata(parts[0])])
