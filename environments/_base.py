@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import wraps
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any, ClassVar, ParamSpec
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -15,6 +16,8 @@ from bandits.io.tables.frames import is_frame
 from bandits.protocol import Bound, FloatArray
 from bandits.simulation.declaring.classes import read_parameters
 from bandits.simulation.declaring.spec.construction import given_names
+
+P = ParamSpec("P")
 
 
 class BaseEnvironment:
@@ -51,6 +54,18 @@ def infer_gaussian_rewards(cls: type, parameters: Mapping[str, Any]) -> dict[str
     if "sd" in parameters and "rewards" not in parameters and rewards and rewards.default == "bernoulli":
         return {**parameters, "rewards": "gaussian"}
     return dict(parameters)
+
+
+def defaults_to_gaussian(constructor: Callable[P, None]) -> Callable[P, None]:
+    """Give a constructor the default of `infer_gaussian_rewards`, for a subclass that calls it with only ``sd``."""
+
+    @wraps(constructor)
+    def construct(*arguments: P.args, **parameters: P.kwargs) -> None:
+        if "sd" in parameters:
+            parameters.setdefault("rewards", "gaussian")
+        constructor(*arguments, **parameters)
+
+    return construct
 
 
 def add_log_digest(parameters: Mapping[str, Any], *, reads_features: bool = True) -> dict[str, Any]:
