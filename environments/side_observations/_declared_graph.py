@@ -16,21 +16,15 @@ from bandits.network.edges import Edges, matrix_to_edges, pairs_to_edges
 
 from .._node_order import REMEDY
 from .._probabilities import check_matrix_order, follow_new_graph, is_matrix, store_probabilities
-from ._given_graph import MAX_ARMS, MEANINGS, Names, resolve_with_labels
+from ._given_graph import MAX_ARMS, MEANINGS, resolve_with_labels
 from ._topologies import build_listed_edges
 
 
-def resolve(
-    parameters: Mapping[str, Any],
-    meanings: Collection[str] = tuple(MEANINGS),
-    *,
-    for_layer: bool = False,
-    inner_labels: Names = None,
-) -> dict[str, Any]:
+def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(MEANINGS)) -> dict[str, Any]:
     """Return the values of `resolve_with_labels`, as a class's ``resolve``. The specification keeps the labels."""
     parameters = follow_new_graph(parameters, "graph", "edge_probability")
     refuse_adjacency_lists(parameters, partial(_count_arms, parameters))
-    resolved = keep_record(resolve_with_labels(parameters, meanings, for_layer=for_layer, inner_labels=inner_labels))
+    resolved = keep_record(resolve_with_labels(parameters, meanings))
     refuse_matrices_in_turn(parameters)
     return store_edge_probability(resolved, resolved.get("arm_names"), _count_arms(resolved))
 

@@ -16,7 +16,7 @@ from bandits.errors import BanditsError
 from bandits.feedback_graph import FeedbackGraph
 from bandits.interfaces import SupportsAdjacency, supports
 from bandits.io.graphs.read import is_given_graph
-from bandits.labels.record import get_record, keep_record
+from bandits.labels.record import get_record
 from bandits.numerics.philox import Key
 from bandits.numerics.streams import Streams
 from bandits.protocol import (
@@ -58,7 +58,7 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     labels = parameters["of"].arm_labels if "of" in parameters else None
     parameters = follow_new_graph(parameters, "graph", "edge_probability")
     refuse_adjacency_lists(parameters, partial(_count_inner_arms, parameters))
-    arguments = keep_record(number_listed_arms(parameters, get_record(), labels))
+    arguments = number_listed_arms(parameters, get_record(), labels)
     arguments = _store_edges(arguments)
     refuse_matrices_in_turn(parameters)
 

@@ -150,13 +150,32 @@ def test_one_renamed_label_and_a_numbering_go_by_position(labels):
     assert environment("gaussian", means=MEANS, sd=SD.set_axis(labels)).parameters["sd"] == SD.tolist()
 
 
-def test_numbers_in_a_plain_list_are_positions_unless_they_can_only_be_names():
+@pytest.mark.parametrize(
+    ("layer", "parameter", "plain", "named"),
+    [
+        ("graph_feedback", "graph", [[0, 1], [1, 2], [1, 3]], [["0", "1"], ["1", "2"], ["1", "3"]]),
+        ("graph_feedback", "graph", nx.to_numpy_array(nx.star_graph(3)), nx.to_pandas_adjacency(nx.star_graph(3))),
+        ("structured", "unimodal", [[0, 1], [1, 2], [2, 3]], [["0", "1"], ["1", "2"], ["2", "3"]]),
+    ],
+)
+def test_numbers_that_may_be_positions_or_names_are_refused_and_both_remedies_work(layer, parameter, plain, named):
+    means = pd.Series([0.9, 0.7, 0.4, 0.2], pd.Index([1, 0, 2, 3], name="arm"))
+
+    with pytest.raises(BadParameter, match="may be positions or names of arms, and position 0 is the arm named '1'"):
+        build(add_layer(layer, means, **{parameter: plain}))
+
+    by_name = add_layer(layer, means, **{parameter: named}).named("copy")
+    by_position = add_layer(layer, means.to_numpy(), **{parameter: plain})
+    swapped = {frozenset(int(means.index[end]) for end in edge) for edge in by_position.parameters[parameter]}
+    assert set(map(frozenset, by_name.parameters[parameter])) == swapped
+    assert build(by_name).problem.n_arms == build(by_position).problem.n_arms == 4
+
+
+def test_numbers_in_a_plain_list_are_read_if_they_have_one_meaning():
     arms = environment("gaussian", means=MEANS.set_axis([4, 2, 1, 3]))
+    partly_in_place = environment("gaussian", means=MEANS.set_axis([4, 1, 2, 3]))
 
-    with pytest.warns(UserWarning, match="counts the arms by position"):
-        doubtful = environment("graph_feedback", of=arms, graph=[[1, 2]])
-
-    assert list_edges(doubtful.named("copy")) == [(1, 2)]
+    assert list_edges(environment("graph_feedback", of=partly_in_place, graph=[[1, 2]])) == [(1, 2)]
     assert list_edges(environment("graph_feedback", of=arms, graph=[[0, 1]])) == [(0, 1)]
     assert list_edges(environment("graph_feedback", of=arms, graph=[[4, 1]])) == [(0, 2)]
 
