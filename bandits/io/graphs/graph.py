@@ -180,13 +180,11 @@ def to_weight(value: Any) -> float:
         return math.nan
 
 
-def describe(links: BoolArray) -> str:
-    """Summarise an adjacency matrix (n, n), ignoring self-loops: "34 nodes, 78 edges, undirected"."""
-    return describe_edges(len(links), *np.nonzero(links))
-
-
 def describe_edges(n_nodes: int, source: IntArray, target: IntArray) -> str:
-    """Summarise a graph like `describe`, given its distinct directed edges, sorted by source and then by target."""
+    """Summarise a graph without its self-loops: "34 nodes, 78 edges, undirected".
+
+    The directed edges must be distinct, and sorted by source and then by target.
+    """
     arcs = int(np.count_nonzero(source != target))
     if np.array_equal(source * n_nodes + target, np.sort(target * n_nodes + source)):
         return f"{count(n_nodes, 'node')}, {count(arcs // 2, 'edge')}, undirected"

@@ -7,8 +7,9 @@ import json
 
 import numpy as np
 import pytest
+from dense_logs import read_dense_log
 
-from bandits.io.tables.file_formats.logs import read_dense_log, tabulate_feedback
+from bandits.io.tables.file_formats.logs import tabulate_feedback
 
 
 def read_log(text: str):

@@ -8,10 +8,10 @@ from collections import Counter
 
 import pandas as pd
 import pytest
+from dense_logs import read_dense_log
 
 from bandits.errors import BadParameter
 from bandits.io.tables.cells import convert_to_float, parse_numbers
-from bandits.io.tables.file_formats.logs import read_dense_log
 from bandits.io.tables.files import read_table
 from bandits.io.tables.number_files import read_numbers
 from bandits.io.tables.table import Table, as_text

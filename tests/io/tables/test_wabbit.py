@@ -4,8 +4,7 @@ import json
 import random
 
 import pytest
-
-from bandits.io.tables.file_formats.logs import read_dense_log
+from dense_logs import read_dense_log
 
 SPACES = ("user", "account")
 NAMES = ("age", "new", "x")
