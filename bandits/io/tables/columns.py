@@ -225,12 +225,7 @@ def _guess_decimal_mark(separator: str, numbers: _NumericTexts) -> str | None:
     ambiguous = numbers.ambiguous_cell
     if ambiguous is None or separator == ",":
         return "."
-    if "," in ambiguous or not separator:
-        return None
-    if separator == ";":  # where decimals have commas, points stand between thousands of whole numbers
-        has_whole_numbers = any(number.digits.isdecimal() for number in numbers.parsed.values())
-        return "," if has_whole_numbers else None
-    return "."
+    return None if "," in ambiguous or separator in ("", ";") else "."  # beside semicolons, both marks are usual
 
 
 def has_rounded_ids(column: pd.Series) -> bool:

@@ -17,7 +17,7 @@ import numpy as np
 
 from ...errors import in_one_line, warn_at_caller
 from ...labels.frames import is_identifier_heading
-from ...labels.matching import are_whole, counts_rows, make_number_labels, to_label, to_names
+from ...labels.matching import are_whole, make_number_labels, to_label, to_names
 from .cells import find_decimal_mark, is_missing, is_text_cell, is_word, normalise_number, parse_cell, quote_cell
 from .comments import IsHeader, split_off_comments
 from .file_formats.detection import NPY, _read_columnar, decompress, split_raw_rows
@@ -26,8 +26,8 @@ from .file_formats.text_encodings import recode_to_utf8
 from .file_formats.workbooks import is_workbook
 from .files import content_of
 from .frames import convert_to_pandas, is_frame
-from .layout import FIRST_YEAR, find_header, fits_numeric_columns
-from .margins import find_summaries, is_note
+from .layout import FIRST_YEAR, describe_doubtful_title, find_header, fits_numeric_columns, has_row_names
+from .margins import find_summaries, is_note, is_sentence
 
 Line = tuple[int, list[Any]]  # the number of a row, for messages, and its cells
 
@@ -194,7 +194,7 @@ def split_grid(
             grid = grid._replace(lines=grid.lines[known:], margins=grid.lines[:known])
         grid = _trim_grid(_drop_notes(_drop_titles(grid)), size, may_be_matrix=may_be_matrix and known is None)
         if known is not None or _has_header(grid, size, list_names, may_be_matrix=may_be_matrix):
-            grid = _split_header_off(grid, may_be_matrix=may_be_matrix)
+            grid = _split_header_off(grid)
     if not grid.lines and not is_header(grid.header or ()):
         raise ValueError(f"{grid.name} holds no numbers")
 
@@ -218,10 +218,14 @@ def _drop_titles(grid: Grid) -> Grid:
     titles = lines[: head.top]
     headings = _list_filled(lines[head.top][1])
     cells_below = (cell for _, row in lines[head.first : head.first + SAMPLE_ROWS] for cell in _list_filled(row))
-    if not head.named or not all(map(is_word, headings)) or all(map(is_word, cells_below)):
+    has_only_words = all(map(is_word, cells_below))
+    if not head.named or not all(map(is_word, headings)) or has_only_words:
         texts = [cells for _, row in titles if (cells := _list_filled(row))]
         if not texts or not all(len(cells) == 1 and is_word(cells[0]) for cells in texts):
             return grid
+        is_set_apart = lines[head.top][0] > titles[-1][0] + 1 or not _list_filled(titles[-1][1])  # by a blank line
+        if has_only_words and not is_set_apart and not is_sentence(texts[-1][0]):
+            raise ValueError(f"{grid.name}: {describe_doubtful_title(texts[-1])}.")
         return grid._replace(lines=lines[head.top :], margins=[*grid.margins, *titles])
 
     units = lines[head.top + 1 : head.first]
@@ -273,7 +277,9 @@ def _trim_grid(grid: Grid, size: int | None, *, may_be_matrix: bool) -> Grid:
             filled, end = grid.lines[: side + n_headers], side
     if end - first == 1:  # in a single column, an empty cell is a missing number
         filled = [(r, row) for r, row in grid.lines if filled[0][0] <= r <= filled[-1][0] or row == [""]]
-    return grid._replace(lines=[(r, row[first:end]) for r, row in filled])
+    if first or any(len(row) > end for _, row in filled):
+        filled = [(r, row[first:end]) for r, row in filled]
+    return grid._replace(lines=filled)
 
 
 def _has_header(
@@ -356,18 +362,16 @@ def _is_default_header(
     return False
 
 
-def _split_header_off(grid: Grid, *, may_be_matrix: bool) -> Grid:
+def _split_header_off(grid: Grid) -> Grid:
     """Take the header and its repetitions from the rows. R's row names get the empty heading that they lack."""
     (_, top_row), *lines = grid.lines
     header = [*map(normalise_number, top_row)]
     if any(map(is_word, header)):
         lines = [line for line in lines if line[1] != top_row]
 
-    if all(len(row) == len(header) + 1 for _, row in lines):
-        names = [to_label(row[0]) for _, row in lines]
-        are_like_names = not may_be_matrix and (counts_rows(names) or all(map(is_word, names)))
-        if len(set(names)) == len(names) and (grid.is_quoted or are_like_names or set(names) == set(header)):
-            header = ["", *header]
+    is_short = all(len(row) == len(header) + 1 for _, row in lines)
+    if is_short and has_row_names(header, [row for _, row in lines], is_quoted=grid.is_quoted):
+        header = ["", *header]
     return grid._replace(lines=lines, header=header)
 
 

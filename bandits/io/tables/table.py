@@ -229,7 +229,7 @@ class Table:
 
         if is_words(column):
             decimal = None
-            unclear = _find_ambiguous_cell(column) if whole else None
+            unclear = find_ambiguous_cell(column) if whole else None
             if unclear:  # in a count, the mark is a thousands separator
                 decimal = "." if "," in unclear else ","
             column = clean_columns(column.to_frame("x"), decimal, "")[0]["x"]
@@ -403,7 +403,7 @@ def match_key(name: object) -> str:
     return "".join(letter for letter in text if letter.isalnum()) or text
 
 
-def _find_ambiguous_cell(column: pd.Series) -> str | None:
+def find_ambiguous_cell(column: pd.Series) -> str | None:
     """Find an ambiguous cell such as 1,250 in a column of numbers."""
     numbers = parse_numbers(cell for cell in column.unique() if isinstance(cell, str))
     return next((cell for cell, number in (numbers or {}).items() if number.unclear), None)
@@ -411,7 +411,7 @@ def _find_ambiguous_cell(column: pd.Series) -> str | None:
 
 def _explain_non_numeric(column: pd.Series, what: str) -> str:
     """Explain why a column of texts cannot be read as numbers."""
-    if unclear := _find_ambiguous_cell(column):
+    if unclear := find_ambiguous_cell(column):
         mark = "comma" if "," in unclear else "point"
         return (
             f"holds {unclear}, whose {mark} may be a decimal mark or a thousands "

@@ -13,7 +13,7 @@ from bandits.io.tables.files import asks_for_all
 from bandits.io.tables.identifiers import FEW_ROWS, find_numeric_ids, is_identifier
 from bandits.io.tables.label_sets import find_separator
 from bandits.io.tables.nested import split_json_columns
-from bandits.io.tables.table import Table, match_key
+from bandits.io.tables.table import Table, find_ambiguous_cell, match_key
 from bandits.io.tables.times import CYCLES, UnreadableTimes, parse_times
 from bandits.problem import Source
 from bandits.protocol import FloatArray
@@ -80,6 +80,10 @@ def select_features(
 def encode_features(log: Table, names: Sequence[str]) -> Features | None:
     """Return the dense contexts from the columns that `select_features` has chosen; None if no column varies."""
     words = [name for name in names if is_words(log.column(name)) and not is_lists(log.column(name))]
+    for name in words:
+        if find_ambiguous_cell(log.column(name)):  # such numbers are no categories
+            log.numbers(name)  # asks for the decimal mark
+
     categories = [name for name in words if has_few_values(log, name) and not find_separator(log, name)]
     with suppress(NoFeatures):
         return make_table_features(log, names, Encoding(tuple(categories), cyclic_times=True), True, "dense")

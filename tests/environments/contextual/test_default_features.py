@@ -5,6 +5,7 @@ import pandas as pd
 import pytest
 
 from bandits import environment, simulate
+from bandits.errors import BadParameter
 from bandits.numerics.streams import Streams
 
 
@@ -68,3 +69,14 @@ def test_column_may_be_called_all(visits):
     spec = environment("logged", data=visits.rename(columns={"x3": "all"}), propensity="equal", features=["all"])
 
     assert spec.build(Streams(0, 2)).about()["features"] == ["all"]
+
+
+def test_few_ambiguous_numbers_are_no_categories(tmp_path):
+    path = tmp_path / "visits.csv"
+    rows = (f"{('1.200', '950', '40')[i % 3]};{'ab'[i % 2]};{int(i % 5 == 0)}\n" for i in range(60))
+    path.write_text("spent;action;reward\n" + "".join(rows))
+    spec = environment("logged", data=str(path), propensity="equal")
+
+    with pytest.raises(BadParameter, match=r"'spent' holds 1\.200, .* --decimal"):
+        spec.build(Streams(0, 2))
+    assert spec.with_parameters(decimal=",").build(Streams(0, 2)).observe(1).shape[0] == 2  # with the intercept

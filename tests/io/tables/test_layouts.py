@@ -6,8 +6,6 @@ from bandits.io.tables.file_formats.text_encodings import read_text_file
 from bandits.io.tables.files import read_table
 
 PLAIN = "visitor,page,spent\nann,A,980\nbob,B,1250\ncho,A,0\n"
-pytestmark = pytest.mark.filterwarnings("ignore:.*is read without a heading")  # see test_short_headers.py
-
 ROWS = [["ann", "A", 980], ["bob", "B", 1250], ["cho", "A", 0]]
 
 
@@ -47,10 +45,7 @@ def read_content(tmp_path, content, name="visits.csv", **options):
         ("".join(f'"{line}"\n' for line in PLAIN.splitlines()), []),
         (PLAIN.encode("utf-16"), []),
         (",visitor,page,spent\n1,ann,A,980\n2,bob,B,1250\n3,cho,A,0\n", []),
-        (
-            "visitor page spent\n1 ann A 980\n2 bob B 1250\n3 cho A 0\n",
-            ["rows have more cells than the header, so the first column is read without a heading"],
-        ),
+        ('"visitor" "page" "spent"\n"1" "ann" "A" 980\n"2" "bob" "B" 1250\n"3" "cho" "A" 0\n', []),
     ],
 )
 def test_table_is_the_same_in_every_layout(tmp_path, content, remarks):
@@ -69,6 +64,17 @@ def test_comma_beside_semicolons_is_ambiguous(tmp_path):
         read_content(tmp_path, content).numbers("spent")
     assert read_content(tmp_path, content, decimal=".").numbers("spent").tolist() == [1250, 980]
     assert read_content(tmp_path, content, decimal=",").numbers("spent").tolist() == [1.25, 980]
+
+
+def test_point_beside_semicolons_is_ambiguous(tmp_path):
+    content = "offer;spent\nbundle;1.200\nsingle;2\n"
+
+    with pytest.raises(ValueError, match=r"holds 1\.200, .* --decimal"):
+        read_content(tmp_path, content).numbers("spent")
+    assert read_content(tmp_path, content, decimal=".").numbers("spent").tolist() == [1.2, 2]
+    assert read_content(tmp_path, content, decimal=",").numbers("spent").tolist() == [1200, 2]
+    assert read_content(tmp_path, content).numbers("spent", whole=True).tolist() == [1200, 2]
+    assert read_content(tmp_path, f"{content}sample;0.5\n").numbers("spent").tolist() == [1.2, 2, 0.5]
 
 
 def test_decimal_mark_is_inferred_from_another_column(tmp_path):
@@ -156,7 +162,7 @@ def test_damage_at_the_end_is_named(tmp_path, end, message):
     ("content", "column", "cells"),
     [
         ('"a" "b" "c" "kind"\n"1" 5 6 7 "p"\n"2" 8 2 3 "q"\n"3" 4 4 1 "p"\n', "a", [5, 8, 4]),
-        ("a,b,c,kind\nx,5,6,7,p\ny,8,2,3,q\nz,4,4,1,p\n", "a", [5, 8, 4]),
+        ('"a","b","c","kind"\n"x",5,6,7,"p"\n"y",8,2,3,"q"\n"z",4,4,1,"p"\n', "a", [5, 8, 4]),
         ("# a b c\n5 6 7\n8 2 3\n4 4 1\n", "a", [5, 8, 4]),
         ("s\t1\t\tGood.\ns\t0\t*\tBad.\ns\t1\t\tFine.\n", "2", [1, 0, 1]),
         (
@@ -175,13 +181,41 @@ def test_headings_stand_above_their_columns(tmp_path, content, column, cells):
     [
         ("a,b,c,d\n1,5,6,7,\n2,8,2,3,\n3,4,4,1,\n", [1, 2, 3]),
         ("a,b,c,d\n1,5,6,7\n2,8,2,3,checked\n3,4,4,1\n", [1, 2, 3]),
-        ("a b\n1 5 5\n2 8 8\n3 4 4\n", [5, 8, 4]),
+        ('"a" "b"\n"1" 5 5\n"2" 8 8\n"3" 4 4\n', [5, 8, 4]),
         ("Our survey,2026,,\nx,0.5,1,1\ny,0.7,2,1\nx,0.1,2,1\n", ["x", "y", "x"]),
         ("Our survey,,\nx,0.5,1\ny,0.7,2\nx,0.1,2\n", ["x", "y", "x"]),
     ],
 )
 def test_first_column_is_kept(tmp_path, content, first_column):
     assert read_content(tmp_path, content).frame.iloc[:, 0].tolist() == first_column
+
+
+WORDS = "blue,big,no\nred,small,yes\ngreen,tiny,yes\n"
+
+
+@pytest.mark.parametrize("first_row", ["green,,yes", "red", "red,big", ",,yes"])
+def test_first_row_of_words_with_gaps_is_data_if_a_word_comes_again(tmp_path, first_row):
+    table = read_content(tmp_path, f"{first_row}\n{WORDS}")
+
+    assert (len(table), table.remarks) == (4, ())
+
+
+@pytest.mark.parametrize("content", [f"pink\nred,huge,no\n{WORDS}", "pink,,maybe\nblue,big,no\nred,small,yes\n"])
+def test_words_that_may_be_a_title_or_a_row_are_refused(tmp_path, content):
+    with pytest.raises(ValueError, match=r"'pink'.* may be a title or a row"):
+        read_content(tmp_path, content)
+
+    assert len(read_content(tmp_path, f"colour,size,sold\n{content}")) == content.count("\n")
+
+
+@pytest.mark.parametrize("above", ["Source: our shop", "Shirts\ncolour,size,sold", "Look,,Result\ncolour,size,sold"])
+def test_title_above_words_is_a_sentence_or_stands_above_a_header(tmp_path, above):
+    assert len(read_content(tmp_path, f"{above}\nred,huge,no\n{WORDS}")) == 4
+
+
+def test_file_that_ends_within_a_letter_is_refused(tmp_path):
+    with pytest.raises(ValueError, match=r"no letter in .* cut off"):
+        read_content(tmp_path, PLAIN.encode("utf-16")[:-1])
 
 
 def test_first_row_of_whole_numbers_with_a_gap_is_data_unless_above_an_index(tmp_path):

@@ -246,6 +246,15 @@ def test_tree_with_whole_weights_keeps_its_first_columns(header, edges):
     assert list_edges(header + "".join(f"{i},{j},{w}\n" for i, j, w in edges)) == edges
 
 
+def test_single_name_above_edges_between_names_may_be_a_node_or_a_title():
+    edges = "bob,cy\ncy,dee\ndee,bob\n"
+
+    with pytest.raises(ValueError, match="'ann' may be a title or a row"):
+        list_edges(f"ann\n{edges}")
+    for title in ("Friends of our club\n", "Friends\n\n", "Friends\nsource,target\n"):
+        assert read_noting(lambda title=title: list_edges(title + edges), "left out line 1") == list_edges(edges)
+
+
 def test_points_in_nodes_and_weights_follow_the_rest_of_the_file():
     assert list_edges("from;to\n1;1.000\n1.000;2\n") == [("1", "1000", 1), ("1000", "2", 1)]
     assert list_edges("from;to;weight;label\n1;2;1.200;0,5\n")[0][2] == 1200
