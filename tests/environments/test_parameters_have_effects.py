@@ -14,7 +14,7 @@ import pytest
 from environment_examples import SIZE, any_actions, build, every_environment
 
 from bandits import environment, simulate
-from bandits.environments import Piecewise
+from bandits.environments import Collaborative, Piecewise
 from bandits.errors import UsageError
 from bandits.protocol import Traits
 from bandits.simulation.specs import Spec
@@ -167,12 +167,24 @@ class Forwarding(Piecewise):
         super().__init__(streams, means=[[0.3, 0.8]], starts=[1], sd=sd)
 
 
-def test_users_class_gets_the_warning_only_for_a_changed_value():
-    with pytest.warns(UserWarning, match="^sd has no effect"):
-        build(environment(Forwarding, sd=2))
+class ForwardingTeam(Collaborative):
+    def __init__(self, streams, *, sd: float = 1.0):
+        super().__init__(streams, means=[[0.3, 0.8]], n_learners=2, sd=sd)
 
-    with warnings.catch_warnings(action="error"):
-        build(environment(Forwarding, sd=1.0))
+
+@pytest.mark.parametrize("sd", [0.25, 1.0])
+@pytest.mark.parametrize(
+    ("subclass", "parent"),
+    [
+        (Forwarding, environment("piecewise", means=[[0.3, 0.8]], starts=[1], rewards="gaussian")),
+        (ForwardingTeam, environment("collaborative", means=[[0.3, 0.8]], n_learners=2, rewards="gaussian")),
+    ],
+)
+def test_subclass_that_passes_only_sd_plays_gaussian_rewards(subclass, parent, sd):
+    built, expected = build(environment(subclass, sd=sd)), build(parent.with_parameters(sd=sd))
+    action = np.zeros((2, SIZE) if subclass is ForwardingTeam else SIZE, dtype=np.int64)
+
+    assert np.array_equal(built.step(1, action).reward, expected.step(1, action).reward)
 
 
 @pytest.mark.parametrize("weight", [1, 3])
