@@ -40,7 +40,7 @@ def keep_state(environment: object, is_idle: BoolArray) -> Iterator[None]:
     """Undo the block's changes to an environment in the replications that ``is_idle`` (B,) marks.
 
     A single number, such as the round, belongs to no replication, and keeps its new value. A new attribute or entry
-    has no former value, and becomes a `_LostValue`.
+    has no earlier value, and becomes a `_LostValue`.
 
     Raises:
         PlayError: The block has changed state whose last axis is not the replication.
@@ -48,17 +48,17 @@ def keep_state(environment: object, is_idle: BoolArray) -> Iterator[None]:
     snapshot = Snapshot(environment, is_idle.size)
     yield
 
-    for leaf, former in snapshot.list_changes():
+    for leaf, earlier in snapshot.list_changes():
         is_attribute = isinstance(leaf.name, str)
         shape = np.shape(leaf.value)
         if np.isscalar(leaf.value) and is_attribute:
             continue
-        if former is None and isinstance(leaf.holder, dict | list):
+        if earlier is None and isinstance(leaf.holder, dict | list):
             leaf.holder[leaf.name] = _LostValue(leaf.path[0])
-        elif former is None and is_attribute:
+        elif earlier is None and is_attribute:
             object.__setattr__(leaf.holder, leaf.name, _LostValue(leaf.path[0]))
-        elif isinstance(former, np.ndarray) and former.shape == shape and shape[-1:] == is_idle.shape:
-            np.copyto(leaf.value, former, where=is_idle, casting="unsafe")
+        elif isinstance(earlier, np.ndarray) and earlier.shape == shape and shape[-1:] == is_idle.shape:
+            np.copyto(leaf.value, earlier, where=is_idle, casting="unsafe")
         else:
             raise _make_error(leaf.path[0])
 

@@ -24,9 +24,9 @@ class Snapshot:
         self._values = {leaf.path: copy.copy(leaf.value) for leaf in self._list_data()}
 
     def list_changes(self) -> list[tuple[Leaf, object]]:
-        """Return each value that has changed since the snapshot, with its former value, or None if it is new."""
+        """Return each value that has changed since the snapshot, with its earlier value, or None if it is new."""
         pairs = ((leaf, self._values.get(leaf.path)) for leaf in self._list_data())
-        return [(leaf, former) for leaf, former in pairs if not _are_equal(leaf.value, former)]
+        return [(leaf, earlier) for leaf, earlier in pairs if not _are_equal(leaf.value, earlier)]
 
     def _list_data(self) -> Iterator[Leaf]:
         for leaf in walk_state(self._holder):
@@ -35,7 +35,7 @@ class Snapshot:
                 yield leaf
 
 
-def _are_equal(value: object, former: object) -> bool:
+def _are_equal(value: object, earlier: object) -> bool:
     if isinstance(value, set):
-        return value == former
-    return former is not None and np.asarray(value).tobytes() == np.asarray(former).tobytes()
+        return value == earlier
+    return earlier is not None and np.asarray(value).tobytes() == np.asarray(earlier).tobytes()
