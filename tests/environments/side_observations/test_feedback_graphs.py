@@ -119,7 +119,7 @@ BAD_FILES = {
     "two arms": ("1,1\n1,1\n", "sigma has 2 rows, expected 3"),
     "nan": ("1,1,1\n1,nan,1\n1,1,1\n", r"sigma\[1\]\[1\] = nan"),
     "negative": ("1,1,1\n1,1,1\n1,-2,1\n", r"sigma\[2\]\[1\] = -2"),
-    "not text": (b"\xff\xfe\x00", "cannot read noise.csv: UnicodeDecodeError"),
+    "not text": (b"\xff\xfe\x00", "cannot read noise.csv: byte 3 is no letter"),
 }
 
 
