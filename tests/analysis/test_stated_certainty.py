@@ -9,6 +9,8 @@ import pytest
 from bandits import Bound, Experiment, environment, load, run, simulate
 from bandits.analysis.results.stored_cells import read_facts
 from bandits.cli.export import as_latex
+from bandits.io.migrations.runs import migrate_cells
+from bandits.io.store.run_folder import RunFolder
 
 PROVED = "lower bound, full cooperation (asymptotic), C ln t"
 CONJECTURED = "conjectured lower bound, context unaware (asymptotic), C′ ln t"
@@ -76,13 +78,15 @@ def test_tables_state_status_of_bound(problem, name):
 
 
 def test_run_without_stored_status_recognises_conjectures(team_run):
-    table = pq.read_table(team_run / "cells.parquet").drop_columns(["bound_status", "upper_bound_status"])
+    table = pq.read_table(team_run / "cells.parquet")
+    table = table.drop_columns(["bound_status", "upper_bound_status", "declaration_key"])
     rows = table.to_pylist()
     for row in rows:
         row["more_bounds"] = row["more_bounds"].replace(', "status": "conjectured"', "")
     rows[2]["environment_parameters"] = json.dumps(CHANGING_GRAPH.declared)
 
-    gosine, chawla, on_changing_graph, *_ = read_facts(table.from_pylist(rows), {})
+    migrated = migrate_cells(table.from_pylist(rows), RunFolder(team_run).facts())
+    gosine, chawla, on_changing_graph, *_ = read_facts(migrated, {})
 
     assert (gosine.bound.status, gosine.more_bounds[0].status) == ("proved", "conjectured")
     assert (gosine.upper_bound_status, chawla.upper_bound_status) == ("conjectured", "proved")

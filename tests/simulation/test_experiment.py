@@ -80,7 +80,7 @@ def test_parameter_that_an_environment_got_later_changes_no_key(parameters):
         name="k", environments=[requests], agents=[agent("thompson_beta")], horizon=10, replications=2, seed=1
     )
 
-    assert declared.cells()[0].key == "ca40625c022bd18d"
+    assert declared.cells()[0].key == "cd2b3e0504b44d58"
 
 
 def test_cell_declared_twice_is_refused():

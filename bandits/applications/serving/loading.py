@@ -26,7 +26,8 @@ def read_agent_spec(metadata: Mapping[str, Any]) -> Spec:
     """
     declared = dict(metadata["agent"])
     saved = metadata["versions"]
-    if saved[declared["name"]] in get_former_versions(lookup("agent", declared["name"]).target):
+    kept = get_former_versions(lookup("agent", declared["name"]).target)
+    if saved[declared["name"]] in kept:
         declared["version"] = saved[declared["name"]]
     spec = Spec.from_json("agent", declared)
 

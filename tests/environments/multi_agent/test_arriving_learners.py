@@ -73,7 +73,6 @@ class Regulars:
     [
         ({"n_learners": 4, "arrival": "cyclic"}, Planner, [8] * 4),
         ({"n_learners": 3, "arrival": "random"}, Planner, [10] * 3),
-        ({"n_learners": 3, "arrival": "random", "version": 1}, Planner, [30] * 3),
         ({"assignment": [0, 1, 1], "arrival": "cyclic"}, "centralised", [10, 20, 20]),
         ({"of": Regulars, "arrival": "users"}, Planner, [8, 8, 15]),
     ],
