@@ -80,15 +80,15 @@ class ECOLog(LogisticPolicy):
         x = self._chosen
         model = self._get_model(action)
         gram = self._take(self.models.gram.swapaxes(0, 1), model)
-        former = self._take(self.theta, model)
-        theta = self._minimise_in_ball(gram, former, reward, 1.0)
+        previous = self._take(self.theta, model)
+        theta = self._minimise_in_ball(gram, previous, reward, 1.0)
         balanced = self._minimise_in_ball(gram, theta, np.full_like(reward, 0.5), 2.0)  # l(u, 0) + l(u, 1)
 
         loss = _compute_loss(dot(x, balanced), reward) - _compute_loss(dot(x, theta), reward)
         distance = np.sqrt(np.maximum(dot(theta - balanced, product(gram, theta - balanced)), 0.0))
         self.excess_loss[model, self._lanes] += weight * (2.0 * (1.0 + self.parameter_norm) * loss - 0.5 * distance)
         self.count[model, self._lanes] += weight
-        self.theta[:, model, self._lanes] = np.where(weight > 0.0, theta, former)
+        self.theta[:, model, self._lanes] = np.where(weight > 0.0, theta, previous)
 
         p = sigmoid(dot(x, theta))
         super().learn(t, action, reward, weight * p * (1.0 - p))

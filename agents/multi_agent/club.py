@@ -160,11 +160,11 @@ def _delete_edges(
 
 
 @kernel
-def _split_cluster(clusters: Clustering, statistics: FloatArray, ridge: float, former_leader: int, lane: int) -> None:
+def _split_cluster(clusters: Clustering, statistics: FloatArray, ridge: float, old_leader: int, lane: int) -> None:
     """Find the components of a cluster that has lost edges, and fit their models."""
-    unvisited = clusters.leader[:, lane] == former_leader
+    unvisited = clusters.leader[:, lane] == old_leader
     size = unvisited.sum()
-    for leader in range(former_leader, unvisited.size):
+    for leader in range(old_leader, unvisited.size):
         if not unvisited[leader]:
             continue
         members = _visit_component(clusters, leader, lane, unvisited)

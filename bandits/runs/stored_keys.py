@@ -19,7 +19,7 @@ from ..analysis.results.grouping import group_by
 from ..analysis.results.stored_cells import read_key_parameters
 from ..analysis.results.versions import normalise_stored_spec
 from ..errors import RunFolderError
-from ..io.migrations.releases import find_released_version
+from ..io.migrations.releases import find_version_in_release
 from ..io.migrations.runs import find_played_release
 from ..io.plugins.secret_digests import mark_secrets
 from ..io.store.large_values import list_rows
@@ -160,7 +160,7 @@ def _is_played_in(spec: Spec, row: Row, cell: Any, record: RunRecord) -> bool:
     release = find_played_release(record.entries, spec.kind, spec.name)
     recorded = json.loads(row.get(f"{prefix}versions") or "{}")
     return all(
-        version == recorded.get(name, find_released_version(spec.kind, name, release))
+        version == recorded.get(name, find_version_in_release(spec.kind, name, release))
         for name, version in spec.versions.items()
         if name not in ENGINE_VERSIONS
     )

@@ -102,6 +102,10 @@ def test_no_new_cell_is_pooled_with_one_of_another_reading_or_binding(study):
     with pytest.raises(RunFolderError, match=r"different versions|differ"):
         merge([STORED, "new"], "merged")
 
+    run(study, STORED, settings=SERIAL)  # the replay of an update vouches for the cells that it keeps
+    assert {cell.seed for cell in load([STORED, "new"]).cells} == {"0+1"}
+    assert load(merge([STORED, "new"], "merged").place).summary()["replications"].tolist() == [4] * 7
+
 
 def test_cell_has_the_version_that_played_although_its_key_had_none():
     stored = pq.read_table(f"{STORED}/cells.parquet").to_pylist()[-1]

@@ -178,8 +178,8 @@ def transfer_state(agent: Agent, initial: Agent, new: Agent, *, grows: bool) -> 
     learnt = {path: state[path] for path in changed if ownership.find_owner(path) is Owner.USER}
     public = {path: value for path, value in state.items() if "/_" not in f"/{path}"}
 
-    former = initial_state if grows else None
-    import_state(learnt | pad_state(public | learnt, export_state(new), former), new)
+    smaller = initial_state if grows else None
+    import_state(learnt | pad_state(public | learnt, export_state(new), smaller), new)
     if lost := sorted(learnt.keys() - export_state(new).keys()):
         raise UnsupportedProblem(
             f"the agent's state {lost[0]!r:.60} cannot be moved to another problem: keep what it learns in arrays"
@@ -187,14 +187,14 @@ def transfer_state(agent: Agent, initial: Agent, new: Agent, *, grows: bool) -> 
 
 
 def pad_state(
-    knowledge: Mapping[str, Any], current: Mapping[str, Any], former: Mapping[str, Any] | None = None
+    knowledge: Mapping[str, Any], current: Mapping[str, Any], smaller: Mapping[str, Any] | None = None
 ) -> dict[str, NDArray[Any]]:
     """Pad an agent's arrays to the shapes of an agent with more arms, using the new agent's initial values.
 
     Args:
         knowledge: The state of the agent.
         current: The state of a new agent with more arms.
-        former: The state of a new agent with the old number of arms; given if arrays grow during learning. An array
+        smaller: The state of a new agent with the old number of arms; given if arrays grow during learning. An array
             whose initial shape does not depend on the number of arms is then not padded.
 
     Raises:
@@ -205,7 +205,7 @@ def pad_state(
         new = current.get(path)
         if not isinstance(value, np.ndarray) or not isinstance(new, np.ndarray):
             continue
-        if former and path in former and np.shape(former[path]) == new.shape:
+        if smaller and path in smaller and np.shape(smaller[path]) == new.shape:
             padded[path] = value
             continue
 

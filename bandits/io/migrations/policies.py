@@ -12,7 +12,7 @@ from typing import Any
 
 import numpy as np
 
-from .releases import find_released_version, is_before, list_retired_versions
+from .releases import find_version_in_release, is_before, list_retired_versions
 from .runs import drop_fields_of_pins
 from .version_table import LAST_RELEASES
 
@@ -42,7 +42,7 @@ def _list_versions(metadata: Metadata) -> Metadata:
     """List the version of each agent that may be part of the policy. Format 1 has at most that of the outermost."""
     agent = metadata["agent"]
     release = agent.get("release") or metadata["version"]
-    versions = {name: find_released_version("agent", name, release) for name in LAST_RELEASES["agent"]}
+    versions = {name: find_version_in_release("agent", name, release) for name in LAST_RELEASES["agent"]}
     versions[agent["name"]] = metadata.get("agent_version", versions.get(agent["name"], 1))
     return metadata | {"versions": versions}
 

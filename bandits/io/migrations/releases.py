@@ -72,7 +72,7 @@ def find_retired_version(last_releases: Mapping[int, str], release: str | None) 
     return next(versions, None) if release in RELEASES else None
 
 
-def find_released_version(kind: str, name: str, release: str | None) -> int:
+def find_version_in_release(kind: str, name: str, release: str | None) -> int:
     """Return the version that a built-in class had in a release; 1 for a class that has never changed."""
     retired = list_retired_versions(kind, name)
     version = find_retired_version(retired, release)

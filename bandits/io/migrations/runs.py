@@ -13,7 +13,7 @@ from typing import Any
 
 import pyarrow as pa
 
-from .releases import RELEASES, find_released_version, is_before, list_retired_versions
+from .releases import RELEASES, find_version_in_release, is_before, list_retired_versions
 
 FORMAT = 2
 
@@ -147,7 +147,7 @@ def _complete_versions(row: Row, entries: Entries) -> Row:
                 continue
             release = find_played_release(entries, kind, row[f"{kind}_name"])
             for name in [name for name in versions if list_retired_versions(kind, name)]:
-                versions[name] = max(versions[name], find_released_version(kind, name, release))
+                versions[name] = max(versions[name], find_version_in_release(kind, name, release))
             completed[f"{kind}_versions"] = json.dumps(versions)
     return completed
 

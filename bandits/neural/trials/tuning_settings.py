@@ -107,10 +107,10 @@ def set_paths(spec: Spec, values: Mapping[str, Any]) -> Spec:
     if not options:
         return spec.with_parameters(**parameters) if parameters else spec
 
-    former_options = (spec.parameters | parameters)["options"] or {}
-    if not isinstance(former_options, Mapping):
-        raise BadParameter(f"the options of {spec.label} must be a dict, got {former_options!r:.60}")
-    copy = spec.with_parameters(**parameters | {"options": {**former_options, **options}})
+    own_options = (spec.parameters | parameters)["options"] or {}
+    if not isinstance(own_options, Mapping):
+        raise BadParameter(f"the options of {spec.label} must be a dict, got {own_options!r:.60}")
+    copy = spec.with_parameters(**parameters | {"options": {**own_options, **options}})
     return show_changes(copy, {**spec.changed, **values})
 
 

@@ -70,7 +70,7 @@ class MeanConstraints:
     def to_table(self) -> FloatArray:
         """Return affine constraints as a table (M, K + 1), in which a row ``[*a, b]`` says ``a . means <= b``."""
         n_arms = self._means.size
-        former_value = self._means.value
+        previous_value = self._means.value
         tables = [np.zeros((0, n_arms + 1))]
         for constraint in self._constraints:
             values = []
@@ -82,7 +82,7 @@ class MeanConstraints:
                 table = np.column_stack([*((values - constant) / _STEP), -constant])
             tables += [sign * table[sign * constant != -np.inf] + 0.0 for sign in _SIGNS[type(constraint).__name__]]
 
-        self._means.value = former_value
+        self._means.value = previous_value
         return np.vstack(tables)
 
     def find_violation(self, means: FloatArray) -> str | None:

@@ -35,9 +35,9 @@ def test_two_experts_get_the_exact_penalised_weights_after_each_reward():
     weights = np.full((2, 1), 0.5)
 
     for n, errors in enumerate(np.array([[0.7, -1.9], [1.3, 0.4], [-0.2, 2.1]]), start=1):
-        former_weights = weights[:, 0].copy()
+        previous_weights = weights[:, 0].copy()
         restack(errors, float(n), products, weights, 0)
 
-        mse = former_weights @ products[..., 0] @ former_weights
+        mse = previous_weights @ products[..., 0] @ previous_weights
         direction = np.linalg.solve(products[..., 0] + 2 / n * mse * np.eye(2), np.ones(2))
         np.testing.assert_allclose(weights[:, 0], direction / direction.sum())

@@ -6,7 +6,7 @@ from itertools import pairwise
 
 import numpy as np
 import pytest
-from released_cells import store_as_released
+from stored_cells import store_without_defaults
 
 from bandits import Experiment, agent, environment, load, load_plugin, run, simulate
 from bandits.scheduler import Settings
@@ -89,7 +89,7 @@ def test_lone_environment_stands_at_none():
 
 def test_unrecorded_default_stands_under_no_number(tmp_path):
     store(tmp_path / "run", [COINS], [agent("late"), agent("late", wait=1), agent("late", wait=5)])
-    store_as_released(tmp_path / "run")
+    store_without_defaults(tmp_path / "run")
     with pytest.warns(UserWarning, match="does not record the default"):
         assert list(read_rows(load(tmp_path / "run"), "wait").values()) == [{"default": 2}, {1: 1, 5: 5}]
 

@@ -6,7 +6,7 @@ import json
 from contextlib import suppress
 
 import pytest
-from released_cells import store_as_released
+from stored_cells import store_without_defaults
 
 from bandits import Experiment, agent, environment, load, load_plugin, run, simulate
 from bandits.analysis.results.stored_cells import read_facts
@@ -50,14 +50,14 @@ def play(folder, environments, agents, **options):
 
 def test_stored_run_tells_a_given_default(coins, tmp_path):
     play(tmp_path / "run", [coins], [agent("late", wait=wait) for wait in (1, 2, 5)])
-    store_as_released(tmp_path / "run")
+    store_without_defaults(tmp_path / "run")
     assert load(tmp_path / "run").pivot("wait").to_dict("records") == [{1: 1.0, 2: 2.0, 5: 5.0}]
 
 
 def test_built_in_class_and_delay_model_tell_their_defaults(coins, tmp_path):
     agents = [agent("epsilon_greedy"), agent("epsilon_greedy", step_size=0.5)]
     play(tmp_path / "run", [coins, coins.late(delay=3)], agents)
-    store_as_released(tmp_path / "run")
+    store_without_defaults(tmp_path / "run")
     log = load(tmp_path / "run")
     assert list(log.pivot("step_size").columns) == [0.5, None]
     assert list(log.pivot("delay").columns) == [0, 3]
@@ -66,7 +66,7 @@ def test_built_in_class_and_delay_model_tell_their_defaults(coins, tmp_path):
 def test_unrecorded_default_gets_a_warning_whose_remedy_keeps_the_results(coins, tmp_path):
     agents = [agent("late"), agent("late", wait=1), agent("late", wait=5)]
     play(tmp_path / "run", [coins], agents)
-    store_as_released(tmp_path / "run")
+    store_without_defaults(tmp_path / "run")
     with pytest.warns(UserWarning, match="does not record the default wait of late,.*run the study again"):
         assert "does not record the default wait" in load(tmp_path / "run").table("wait").to_latex()
 
@@ -80,7 +80,7 @@ def test_old_and_new_folders_pool_merge_resume_and_verify(coins, tmp_path, bandi
     play(tmp_path / "old", [coins], agents)
     play(tmp_path / "new", [coins], agents, seed=1)
     play(tmp_path / "same", [coins], agents)
-    store_as_released(tmp_path / "old")
+    store_without_defaults(tmp_path / "old")
 
     assert load([tmp_path / "old", tmp_path / "new"]).summary()["replications"].tolist() == [4, 4, 4]
     assert list(load([tmp_path / "old", tmp_path / "same"]).pivot("wait").columns) == [2, 5]

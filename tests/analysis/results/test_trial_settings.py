@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from released_cells import store_as_released
+from stored_cells import store_without_defaults
 
 from bandits import NeuralExperiment, load, register_trial, run, trial
 from bandits.analysis.plots.trials.quality import draw_quality
@@ -52,7 +52,7 @@ def state_verdict(log):
 
 def test_stored_run_of_trials_tells_a_given_default(play, tmp_path):
     play([trial("fit", decay=decay) for decay in (0.0, 0.5)])
-    store_as_released(tmp_path / "run")
+    store_without_defaults(tmp_path / "run")
     assert load(tmp_path / "run").table("decay").columns == ["0", "0.5"]
 
 
@@ -134,5 +134,5 @@ def test_stored_lora_is_the_point_of_rank_8(tmp_path):
     trials = [trial("fine_tune", **short), trial("fine_tune", options={"r": 2}, **short)]
     run(NeuralExperiment(name="ranks", trials=trials, replications=2), tmp_path / "run", settings=IN_PROCESS)
     assert load(tmp_path / "run").table("r", column="loss").columns == ["2", "8"]
-    store_as_released(tmp_path / "run")
+    store_without_defaults(tmp_path / "run")
     assert load(tmp_path / "run").table("r", column="loss").columns == ["2", "8"]

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-_RELEASED_BOUNDS = ("exact", "converged", "codec_ceiling", "oracle", "specialists")
-_RELEASED_SAMPLING_TRIALS = ("sample_mixture", "sample_pipeline")
+_IMPLIED_BOUNDS = ("exact", "converged", "codec_ceiling", "oracle", "specialists")
+_SAMPLING_TRIALS = ("sample_mixture", "sample_pipeline")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,8 +47,8 @@ def read_verdict_rules(row: Mapping[str, Any]) -> VerdictRules:
         return VerdictRules(**json.loads(stored))
 
     parameters = row["parameters"]
-    is_bound = (parameters.get("method") or row["trial"]) in _RELEASED_BOUNDS
+    is_bound = (parameters.get("method") or row["trial"]) in _IMPLIED_BOUNDS
     words = {}
-    if row["trial_name"] in _RELEASED_SAMPLING_TRIALS:
+    if row["trial_name"] in _SAMPLING_TRIALS:
         words["scale"] = f"guidance {parameters['scale']:g}" if parameters["scale"] else "no guidance"
     return VerdictRules(is_bound=is_bound, groups={"guidance_rule": "classifier_free"}, task_words=words)
