@@ -135,7 +135,7 @@ def _refit(
     """In these lanes, refit the model of the latest observation if a refit is due."""
     for b in lanes:
         m = model[b, count[b] - 1]
-        rows = np.flatnonzero(model[b, : count[b]] == m)
+        rows: Any = np.flatnonzero(model[b, : count[b]] == m)
         if rows.size < _EAGER_REFITS or rows.size % refit_every == 0:
             x = np.empty((len(theta), rows.size))  # the rows last, so that the loops over them are vectorised
             for j, i in np.ndindex(x.shape):

@@ -130,7 +130,7 @@ def find_best_rule(
 
 def _add_up_cells(cell: IntArray, shape: tuple[int, ...], values: FloatArray) -> FloatArray:
     """Add up the values (n,) of the rows in each cell of an array. ``cell`` has each row's flat index."""
-    return np.bincount(cell, values, math.prod(shape)).reshape(shape)
+    return np.asarray(np.bincount(cell, values, math.prod(shape)), np.float64).reshape(shape)
 
 
 def _choose_arms(totals: FloatArray, weights: FloatArray) -> IntArray:
