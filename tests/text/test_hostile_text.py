@@ -123,7 +123,7 @@ def test_abtest_escapes_control_characters_in_names(bandits):
     """The leader and the unit stand in the heads of columns."""
     Path("test.csv").write_text("version,\x1b[2Jminutes\n" + "A,1.5\nA,2.5\n\x1b[2JB,8.5\n\x1b[2JB,9.5\n")
 
-    printed = bandits("abtest", "test.csv")
+    printed = bandits("abtest", "test.csv", "--goal", "max")
 
     assert printed.code == 0, printed.err
     assert CONTROLS.findall(printed.out) == []
