@@ -140,6 +140,10 @@ def test_declaration_without_effect_is_warned_of(arguments, message):
         assert simulate_regret(**arguments) == 2.0
 
 
+def test_name_that_differs_from_a_declaration_by_a_word_gets_no_warning():
+    assert simulate_regret(world=make_variant(Steps, test_rounds=3)) == 2.0
+
+
 def test_data_with_similar_names_causes_no_warning():
     names = ["plays", "notes", "node", "regret", "horizon", "oracle", "remember", "rounds", "drawn", "metric"]
 
