@@ -509,7 +509,8 @@ class SupportsRoundKernel(Protocol):
 
 
 # --- Internal to the engine
-# These protocols connect the package's own classes, so the reference leaves them out.
+# These protocols connect the package's own classes, so the reference leaves them out. A built-in wrapper, such as for
+# slates, also has the attribute ``agent``, which is the agent inside it.
 
 
 class SupportsContextForms(Protocol):
