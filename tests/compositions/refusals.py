@@ -88,9 +88,6 @@ REASONS = {
     "keeps a record of each pull": lambda case: case.counts_pending and case.wrapper == "fixed_budget",
     "log(estimate) needs a single learner": lambda case: case.environment_log == "estimate" and case.has_learners,
     "has no trace: its actions are points": lambda case: case.action == "point" and case.trace,
-    "rewards are delayed, so update needs the context": lambda case: (
-        case.is_delayed and case.context_form and case.agent == "learner"
-    ),
     "a conversion window censors the reward, but not side observations": lambda case: (
         case.window and case.wrapper == "each_observation"
     ),

@@ -175,8 +175,9 @@ class EnvironmentSpy:
         """Implement ``outcomes``. Without a ``step``, any of the rewards may be that of a play."""
         self.note_call("outcomes", given)
         self.now.outcomes = self.draw_rewards()
-        for arm, reward in enumerate(self.now.outcomes):
-            self.note_play(reward, Play(self.now, arm, reward))
+        if self.case.outcomes == "without step":
+            for arm, reward in enumerate(self.now.outcomes):
+                self.note_play(reward, Play(self.now, arm, reward))
         return compute_means(self.case, self.world, self.now.t), self.now.outcomes.copy()
 
     def take_step(self, given):

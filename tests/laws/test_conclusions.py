@@ -152,23 +152,17 @@ def judge_simulation(draw, patch):
     study = Experiment(name="planted", environments=tasks, agents=named, goal=goal, **sizes)
     log = run(study, "run", settings=HERE)
 
-    with warnings.catch_warnings(record=True, action="always") as caught:
-        log.best()
-    advised = re.findall(r'column="(\w+)"', " ".join(str(warning.message) for warning in caught))
-    column = next(iter(advised), None)  # a Python call keeps regret as its default, and advises the right column
-    options = ("--column", column) if draw.goal == "confidence" else ()
-
     compared = call("compare", "run", "--all")
     page = build_page(log, log.summary(column=log.column()), log, {}, [])
     yield "sentences", draw.is_right_on_pairs(compared) and draw.is_right_on_pairs(page)
     yield "rows", draw.is_right_on_rows(compared) and draw.is_right_on_rows(call("show", "run"))
-    yield "bold", draw.is_right_on_bold(call("export", "run", "--table", "paper", "--format", "markdown", *options))
-    yield "advised column", draw.is_right_on_bold(log.table(column=column).to_markdown())
+    yield "bold", draw.is_right_on_bold(call("export", "run", "--table", "paper", "--format", "markdown"))
+    yield "table", draw.is_right_on_bold(log.table().to_markdown())
     yield "heading", draw.is_right_on_wins(read_heading(page))
     if not draw.is_costly:
         return
 
-    panels = log.plot("difference", column=column).axes
+    panels = log.plot("difference").axes
     subtracted = [name for panel in panels for name in re.findall(NAME, panel.get_ylabel())]
     yield "figure", draw.is_tied or subtracted == draw.winners
     if draw.goal != "reward":  # the sequential test refuses unknown regret

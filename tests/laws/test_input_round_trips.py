@@ -210,7 +210,7 @@ TABLE_WRITERS = {
     "write.csv": partial(write_like_r, separator=",", corner=[""]),
     "write.csv2": partial(write_like_r, separator=";", corner=[""], decimal=","),
 }
-TABLE_CAUSES = "more cells than|'Unnamed: 0'.*identifiers"
+TABLE_CAUSES = "more cells than|header is one cell short|'Unnamed: 0'.*identifiers"
 
 
 def list_rounds(name, data, **columns):

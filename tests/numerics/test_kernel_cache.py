@@ -121,7 +121,7 @@ def test_kernel_runs_despite_a_full_disk(import_kernel, cache, monkeypatch):
     def raise_disk_full(*args, **options):
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr("bandits.numerics.kernel_cache.tempfile.NamedTemporaryFile", raise_disk_full)
+    monkeypatch.setattr("bandits.atomic_files.replace_file", raise_disk_full)
 
     assert run_kernel(import_kernel()) == (1.0, 0)
     assert not list(cache.glob("*.code"))

@@ -47,6 +47,7 @@ def assert_experiment_or_short_error(content: bytes, path):
         assert "\n" not in str(error), content
 
 
+@pytest.mark.filterwarnings("ignore:.*study.toml. read its letters as")  # a damaged byte may be a letter in Latin-1
 def test_damaged_bytes_give_an_experiment_or_one_short_error(tmp_path):
     for content in mutate(STUDY.encode(), 150):
         assert_experiment_or_short_error(content, tmp_path / "study.toml")

@@ -78,9 +78,9 @@ def test_loop_depends_on_the_horizon_alone(horizon, in_python, n_cells):
 
 def test_seconds_name_the_agents_of_the_python_loop_only_beside_others():
     coins = make_bernoulli_specs(1)[0]
-    log = simulate(
-        [coins, coins.late(missing=0.5)], ["ucb1", Turns, agent(Turns, leak_from=9)], horizon=100, replications=2
-    )
+    team = environment("multi_agent", of=coins, n_learners=2, delay=2)  # needs the Python loop
+    agents = ["ucb1", Turns, agent(Turns, leak_from=9)]
+    log = simulate([coins, team], agents, horizon=100, replications=2)
     assert "Python loop played turns, ucb1 (in some cells)." in log.table(column="seconds").caption
     assert "loop" not in log.table().caption
     assert "loop" not in simulate(coins, ["ucb1", Turns], horizon=20, replications=2).table(column="seconds").caption

@@ -86,6 +86,19 @@ def test_regret_agrees_with_an_independent_loop(name):
     assert (rows["bits"] == (3_870_720 if name == "pooled" else 0)).all()
 
 
+def test_learner_that_keeps_its_context_learns_from_the_context_of_a_late_reward():
+    class TakesContext(PooledLinUCB):
+        remembers = ()
+
+        def update(self, t, arm, reward, context):
+            play = np.append(context[:, arm], reward)
+            self.new += np.outer(play, play)
+
+    kept, given = (simulate_final_rows(make_team(LINEAR, delay=3), cls) for cls in (PooledLinUCB, TakesContext))
+
+    assert kept["regret"].tolist() == given["regret"].tolist()
+
+
 @pytest.mark.parametrize("name", ["thompson_beta", "gosine_context_unaware", "centralised"])
 @pytest.mark.filterwarnings("ignore:.*may never hear")
 def test_fixed_means_match_the_log_and_bound_of_collaborative(name):
@@ -373,7 +386,6 @@ def test_server_network_needs_under_a_kilobyte_per_learner():
         (make_team(COINS, network="ring", active_links=[[[0, 2]]]), "ucb1", "does not link"),
         (make_team(LINEAR, own_share=0.5), "linucb", "another context"),
         (make_team(LINEAR, network="ring"), "dis_linucb", "needs a server"),
-        (make_team(LINEAR, delay=3), PooledLinUCB, "update needs the context"),
         (make_team("logged(data=news_like)"), "uniform", "does not support the replay of a log"),
         (make_team(COINS, per_bandit={"delay": [1, 2]}), "ucb1", "per_bandit sets delays"),
         (make_team(COINS, per_bandit={"means": [__file__]}), "ucb1", "names a file"),
