@@ -29,7 +29,10 @@ def read_prompts(prompts: Prompts) -> tuple[str, ...]:
     if path.suffix.lower() in _TABLES:
         raise BadParameter(f"prompts: {path} is a table: save its prompts as a .txt file, one on each line")
 
-    lines = tuple(read_text_file(path).rstrip("\n").split("\n"))
+    try:
+        lines = tuple(read_text_file(path).rstrip("\n").split("\n"))
+    except BadParameter as error:
+        raise BadParameter(f"prompts: {error}. Give a text file, or a list of texts") from error
     for number, line in enumerate(lines, 1):
         if not line.strip():
             raise BadParameter(f"prompts: line {number} of {path} is empty: write one prompt on each line")

@@ -443,12 +443,12 @@ def test_mistake_gets_one_line(declare, tmp_path, changes, message):
         check_and_play()
 
 
-def test_other_spelling_of_a_hook_gets_a_warning_in_every_trial(declare):
+def test_other_spelling_of_a_hook_is_refused_in_every_trial(declare):
     @register_tuner
     class Descent(Full):
         def make_optimizer(self, weights):
             return torch.optim.SGD(weights)
 
     for lr in (0.1, 0.2):
-        with pytest.warns(UserWarning, match="make_optimiser"):
+        with pytest.raises(BadParameter, match=r"make_optimizer is never called.*override make_optimiser"):
             declare(method="descent", lr=lr).build().check()
