@@ -62,6 +62,7 @@ class Case:
     batch_every: int | None = feature(3)
     missing: float | None = feature(0.3)
     shuffle: bool = feature(True, default=False)
+    logged_rounds: int | None = feature(0)  # of `warm_start`; the ledger has no place for a logger's plays
 
     # The agent
     agent: str = feature("arrays", "learner", default="plain")

@@ -98,6 +98,8 @@ def list_layers(case):
         layers["multi_agent"]["active_links"] = LINK_PROBABILITIES
     if case.drawn_network:
         layers["multi_agent"] |= {"network": "erdos_renyi", "edge_probability": 0.7, "draw": "each"}
+    if case.logged_rounds is not None:
+        layers["warm_start"] = {"rounds": case.logged_rounds}
     return layers
 
 

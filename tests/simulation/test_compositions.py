@@ -112,6 +112,7 @@ def test_every_declared_layer_is_on_the_way_of_some_case(tmp_path, monkeypatch):
         {"wrapper": "gossip"},
         {"activity": "rates"},
         {"wrapper": "fixed_budget"},
+        {"missing": 0.3, "logged_rounds": 0},
         {"learners": "cyclic", "two_bandits": True, "environment_log": "own columns"},
     ):
         assert all(value in FEATURES[name] for name, value in features.items())
