@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import socket
 import sys
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -176,10 +177,12 @@ class NodeCheck:
         self._project = {Path(code.folder), *(Path(plugin.path).parent for plugin in code.plugins)}
         self._differs = cache(self._compare)
         self._reported: set[object] = set()
+        self._started_at = time.time()
 
     def find_failure(self, record: NodeRecord) -> str | None:
         """Return the reason why the task's cell must fail; None if the node has the cell's own code and data."""
-        groups = group_reads(read for read in record.reads if read.must_agree and self._differs(read))
+        differing = (read for read in record.reads if read.must_agree and self._differs(read))
+        groups = group_reads(read for read in differing if not self._is_changing(read))
         return "; ".join(f"{_describe(group, record.node)}: {_get_remedy(group)}" for group in groups) or None
 
     def list_warnings(self, record: NodeRecord) -> list[str]:
@@ -191,6 +194,12 @@ class NodeCheck:
             "with the same --out, which plays the affected cells again"
             for group in group_reads(reads)
         ]
+
+    def _is_changing(self, read: Read) -> bool:
+        """Return whether data on the driver have changed during the run, as a folder that tasks write to does."""
+        with suppress(OSError):
+            return read.kind in PATH_KINDS and not read.is_code and Path(read.name).stat().st_mtime > self._started_at
+        return False
 
     def _compare(self, read: Read) -> bool:
         """Return whether an input differs from the driver's, other than by belonging to the node."""

@@ -13,6 +13,7 @@ import numpy as np
 import pytest
 
 from bandits import Policy, agent, environment, load, simulate
+from bandits.io.migrations.version_table import LAST_RELEASES
 from bandits.registry import lookup
 
 HERE = Path(__file__).parent
@@ -49,14 +50,15 @@ def serve(policy: Policy, n_requests: int) -> list[int]:
 
 
 @pytest.mark.slow
-def test_every_saved_policy_continues_with_the_same_arms(unpack_archive):
+@pytest.mark.filterwarnings("ignore:the policy has learnt with version 1")
+def test_every_saved_policy_continues_with_the_same_arms_unless_its_rule_has_changed(unpack_archive):
     folder = unpack_archive("policies")
     expected = json.loads((folder / "expected.json").read_text())
 
     assert len(expected) == 79
 
     shown = {name: serve(Policy.load(folder / f"{name}.npz"), 12) for name in expected}
-    assert {name for name, record in expected.items() if shown[name] != record["arms"]} == set()
+    assert {name for name, record in expected.items() if shown[name] != record["arms"]} <= LAST_RELEASES["agent"].keys()
 
 
 def test_agents_that_cannot_be_saved_play_as_before():
@@ -89,7 +91,12 @@ def test_runs_are_read_verified_and_continued(unpack_archive, bandits):
     for name, regrets in json.loads((HERE / "runs.json").read_text()).items():
         assert np.allclose(load(folder / name).summary()["regret"], regrets, rtol=1e-6, atol=0), name
         verified = bandits("verify", folder / name, "--sample", 1, "--json", *(own if name == "plugin" else ()))
-        assert verified.code == 0, verified.out
+        assert verified.json
+        for finding in verified.json:
+            is_retired = finding["label"].startswith("thompson_gaussian")
+            assert ("bandits 0.1.0 (commit 10cc376)" in finding["why"]) == is_retired, finding
+            assert bool(finding["replications"]) != is_retired, finding
+            assert not (finding["differing"] or finding["damage"]), finding
 
     resumed = bandits("resume", folder / "plugin", "--replications", 6, "--backend", "serial", "--quiet", *own)
     assert resumed.code == 0, resumed.err

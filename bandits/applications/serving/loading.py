@@ -57,7 +57,8 @@ def fit_state(saved: Mapping[str, Any], agent: Agent, *, has_scratch: bool) -> d
 
     for path, value in saved.items():
         owner = ownership.find_owner(path)
-        is_learnt = owner is Owner.USER or (owner is Owner.PACKAGE and is_array(value) and not has_scratch)
+        is_public = owner is Owner.PACKAGE and "/_" not in f"/{path}"
+        is_learnt = owner is Owner.USER or (is_public and is_array(value) and not has_scratch)
         if is_learnt or (owner is not Owner.SCRATCH and path in current):
             state[path] = value
     return {path: _widen_floats(value, current.get(path)) for path, value in state.items()}
