@@ -28,7 +28,10 @@ CHANNELS = environment("channels", means=[0.9, 0.5, 0.2])
 def test_every_environment_passes_the_checks_of_the_package(spec):
     env = build(spec, 2)
 
-    if env.problem.arriving_learner is not None:
+    if spec.name == "warm_start":
+        with pytest.raises(UsageError, match="leave out warm_start"):
+            to_gymnasium(spec, horizon=10)
+    elif env.problem.arriving_learner is not None:
         with pytest.raises(UsageError, match="one at a time"):
             to_pettingzoo(spec, horizon=10)
     elif env.problem.n_learners is not None:
