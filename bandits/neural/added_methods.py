@@ -12,8 +12,10 @@ from dataclasses import replace
 from typing import Any
 
 from ..analysis.results.grouping import group_by
-from ..simulation.declaring.values import format_parameters
+from ..simulation.declaring.spec.changes import set_title
+from ..simulation.declaring.spec.texts import list_label_settings
 from ..simulation.specs import Spec, compute_key
+from ..text.labels import add_tag, as_call
 from .experiment import NeuralExperiment
 from .methods.registration import RegisteredMethod
 from .trials.tuning_settings import find_method_trial
@@ -93,5 +95,4 @@ def _repeat_trial(template: Spec, method: RegisteredMethod, parameters: Mapping[
     old_name, comma, task = (template.title or "").partition(", ")
     if old_name != template.parameters["method"]:  # only a title such as "ddrm, box" shows how to name the new trial
         return spec
-    call = f"{method.name}({format_parameters(parameters)})" if parameters else method.name
-    return spec.named(f"{call}{comma}{task}")
+    return set_title(spec, add_tag(as_call(method.name, list_label_settings(parameters)), f"{comma}{task}"))

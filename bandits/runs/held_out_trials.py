@@ -37,10 +37,10 @@ from ..neural.trials.tuning_settings import (
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.processes import exit_if_worker_importing
 from ..simulation.declaring.definitions import list_user_methods
+from ..simulation.declaring.spec.texts import get_title_label
 from ..simulation.declaring.values import format_parameters
 from ..simulation.specs import Spec
-from ..text.label_reader import parse_label
-from ..text.labels import as_call, drop_settings
+from ..text.labels import as_call, drop_settings, make_setting
 from ..text.wording import join_first_names, shorten_text
 from .declarations import plan_experiment
 from .held_out import TUNING_SEED_BIT, Tuning, find_edge_parameters, run_chosen, run_tuning
@@ -317,13 +317,13 @@ def _label_choices(experiment: NeuralExperiment, choices: Sequence[_Choice]) -> 
     data_sets = name_data_sets([spec.declared for spec in specs])
     labels = []
     for spec, data_set, choice in zip(specs, data_sets, choices, strict=True):
-        label = spec.title or ""
+        label = get_title_label(spec)
         if data_set and len(set(data_sets)) > 1:
-            options = [f"{name}={value}" for name, value in (spec.declared.get("options") or {}).items()]
+            options = [make_setting(name, str(value)) for name, value in (spec.declared.get("options") or {}).items()]
             hidden = [find_data_parameter(spec.declared), *_shorten_paths(choice.best)]
-            title = drop_settings(parse_label(label or as_call(_name_method(spec), options)), hidden)
+            title = drop_settings(label or as_call(_name_method(spec), options), hidden)
             label = f"{title} on {data_set}"
-        labels.append(label)
+        labels.append(str(label))
     return labels
 
 

@@ -1,9 +1,9 @@
-"""Conversion of a label from text to a record, where the label is read from a file or typed by the user."""
+"""Conversion of text to a label's record: for what a user types to select cells, and for migrations."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 
 from .labels import LabelParts, Setting, has_parts, make_text, print_label
 
@@ -33,15 +33,6 @@ def parse_label(text: str, known: Iterable[str] = ()) -> str:
     if _has_path(tokens):
         return print_label(LabelParts("", tuple(map(_read_setting, _split_tokens(tokens)))))
     return _read_value(tokens)
-
-
-def list_texts(value: object) -> Iterator[str]:
-    """Yield the texts of a value or of a mapping of parameters, at any depth."""
-    if isinstance(value, str):
-        yield value
-    elif isinstance(value, Mapping):
-        for item in value.values():
-            yield from list_texts(item)
 
 
 def _read_value(tokens: Sequence[str]) -> str:

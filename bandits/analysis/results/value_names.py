@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from ...simulation.declaring.values import format_for_label
+from ...text.label_json import import_label
 from ...text.labels import (
     as_call,
     format_matrices,
@@ -22,11 +23,12 @@ from ...text.labels import (
 from .cells import KINDS, CellInfo, flatten_nested, is_matrix
 from .grouping import group_by
 from .swept_defaults import list_nested_specs
-from .titles import StoredSpec, read_title
+
+StoredSpec = Mapping[str, Any]  # an environment or agent, as in run.json
 
 
-def name_values(cells: Sequence[CellInfo], specs: Sequence[StoredSpec], typed: Collection[str]) -> list[CellInfo]:
-    """Fill the cells' ``value_names`` and ``graph_files``, given the declarations and the titles of their runs."""
+def name_values(cells: Sequence[CellInfo], specs: Sequence[StoredSpec]) -> list[CellInfo]:
+    """Fill the cells' ``value_names`` and ``graph_files``, given the declarations of their runs."""
     names = {}
     for kind in KINDS:
         by_label = {getattr(cell, kind): cell for cell in cells}
@@ -38,16 +40,14 @@ def name_values(cells: Sequence[CellInfo], specs: Sequence[StoredSpec], typed: C
         for path, column in values.items():
             if any(value != column[0] for value in column):
                 matrices = [json.dumps(value) for value in column if is_matrix(value)]
-                calls = _name_calls(column, kind, path, specs, typed)
+                calls = _name_calls(column, kind, path, specs)
                 names[f"{kind}.{path}"] = format_matrices(matrices, by_label) | calls
 
     files = _find_graph_files(cells, specs)
     return [replace(cell, value_names=names, graph_files=files.get(cell.environment, {})) for cell in cells]
 
 
-def _name_calls(
-    values: Sequence[Any], kind: str, path: str, specs: Sequence[StoredSpec], typed: Collection[str]
-) -> dict[str, str]:
+def _name_calls(values: Sequence[Any], kind: str, path: str, specs: Sequence[StoredSpec]) -> dict[str, str]:
     """Name the nested agents or environments among a parameter's values as they were declared, by their JSON."""
     nested = list_nested_specs(spec["parameters"].get(path) for spec in specs)
     if not (declared := [(spec, _flatten_spec(spec, path)) for spec in nested]):
@@ -62,7 +62,7 @@ def _name_calls(
         candidates = alike.get(_make_key(played, shared), ())
         if matches := [(spec, own) for spec, own in candidates if played.items() <= (played | own).items()]:
             spec, _ = max(matches, key=lambda match: _count_agreement(match[1], played))
-            names[json.dumps(call)] = _name_spec(spec, typed)
+            names[json.dumps(call)] = _name_spec(spec)
         elif call in defaults:
             names[json.dumps(call)] = played[path]
     if kind == "environment" and not any(map(has_titles, names.values())):
@@ -71,14 +71,14 @@ def _name_calls(
     return number_namesakes({call: str(rounded[name]) for call, name in names.items()})
 
 
-def _name_spec(spec: StoredSpec, typed: Collection[str]) -> str:
+def _name_spec(spec: StoredSpec) -> str:
     """Return the title of a stored specification, or else its name with the parameters that were given."""
     if spec.get("title"):
-        return read_title(spec, typed)
+        return import_label(spec["title_parts"]) if "title_parts" in spec else make_title(spec["title"])
     texts = {name: format_for_label(value) for name, value in spec["parameters"].items()}
     texts |= {name: make_text(texts[name]) for name, value in spec["parameters"].items() if isinstance(value, str)}
     texts |= {path: make_title(file) for path, file in _list_files(spec) if path in texts}
-    texts |= {name: _name_spec(inner, typed) for name, inner in _list_inner_specs(spec)}
+    texts |= {name: _name_spec(inner) for name, inner in _list_inner_specs(spec)}
     return as_call(spec["name"], [make_setting(name, text) for name, text in texts.items()])
 
 

@@ -13,6 +13,7 @@ from typing import Any
 
 import pyarrow as pa
 
+from .labels import add_title_parts
 from .releases import RELEASES, find_version_in_release, is_before, list_retired_versions
 
 FORMAT = 2
@@ -44,7 +45,7 @@ def migrate_record(entries: Entries) -> dict[str, Any]:
     """Return the entries of run.json in the present format."""
     record = dict(entries)
     if record["schema"] == 1:
-        for step in (_drop_fields_of_pins, _sort_notes, _note_values_as_texts):
+        for step in (_drop_fields_of_pins, _sort_notes, _note_values_as_texts, add_title_parts):
             record = step(record)
     return record | {"schema": FORMAT}
 

@@ -11,6 +11,8 @@ from typing import Any, NamedTuple
 
 import pyarrow as pa
 
+from ...text.label_json import encode_label
+from ...text.labels import join_settings, make_setting, make_text
 from .parts import encode, identify_part
 from .run_folder import SCHEMA
 from .run_record import RunRecord
@@ -69,10 +71,12 @@ def list_cell_rows(
     rows = []
     for slot in {slot.cell: slot for slot in sorted(slots)}.values():
         settings = dict(zip(names, map(_read_setting, slot.texts), strict=False))
+        label = join_settings(make_setting(name, _label_setting(value)) for name, value in settings.items())
         row = {
             "cell": slot.cell,
             "kind": "trial",
-            "trial": ", ".join(f"{name}={value}" for name, value in settings.items()),
+            "trial": str(label),
+            "trial_parts": encode_label(label),
             "trial_name": "tune",
             "parameters": json.dumps(settings),
             "replications": slot.replication + 1,
@@ -82,6 +86,10 @@ def list_cell_rows(
         }
         rows.append(row)
     return rows
+
+
+def _label_setting(value: object) -> str:
+    return make_text(value) if isinstance(value, str) else str(value)
 
 
 def _read_setting(text: str) -> object:

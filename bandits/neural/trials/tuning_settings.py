@@ -14,8 +14,10 @@ from typing import Any
 from ...analysis.results.grouping import group_by
 from ...analysis.results.trials.variants import flatten_options
 from ...errors import BadParameter
-from ...simulation.declaring.values import format_parameters
+from ...simulation.declaring.spec.changes import get_typed_title, set_title
+from ...simulation.declaring.spec.texts import list_label_settings
 from ...simulation.specs import Spec, compute_key
+from ...text.labels import as_call
 from ..methods.registration import MethodTrial, RegisteredMethod
 from .cells import read_trial_properties
 
@@ -116,15 +118,8 @@ def set_paths(spec: Spec, values: Mapping[str, Any]) -> Spec:
 
 def show_changes(spec: Spec, changes: Mapping[str, Any]) -> Spec:
     """Return a trial that counts these parameters as changed, and shows them in its title."""
-    title = _remove_changes(spec)
-    if title and changes:
-        title += f"({format_parameters(changes)})"
-    return replace(spec, title=title, changed=changes)
-
-
-def _remove_changes(spec: Spec) -> str | None:
-    """Return the title that a trial had before its parameters were changed."""
-    return spec.title and spec.title.removesuffix(f"({format_parameters(spec.changed)})")
+    title = get_typed_title(spec)
+    return set_title(replace(spec, changed=changes), title and as_call(title, list_label_settings(changes)))
 
 
 def _flatten(spec: Spec, played: Mapping[str, Any] | None = None) -> dict[str, Any]:
@@ -153,8 +148,8 @@ def _group_trials(trials: Sequence[Spec], list_free_paths: Callable[[Spec], Coll
     def identify(spec: Spec) -> str:
         free_paths = set(list_free_paths(spec)) - {"method", *read_trial_properties(spec)["task"]}
         fixed = {path: value for path, value in _flatten(spec).items() if path not in free_paths}
-        title = _remove_changes(spec) if list_free_paths is _list_grid_paths else None
-        return compute_key({spec.name: [fixed, title, spec.entries[0].version]})
+        title = get_typed_title(spec) if list_free_paths is _list_grid_paths else None
+        return compute_key({spec.name: [fixed, title or None, spec.entries[0].version]})
 
     return list(group_by(trials, identify).values())
 

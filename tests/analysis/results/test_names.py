@@ -13,12 +13,10 @@ import pytest
 from bandits import Experiment, agent, environment, load, load_plugin, register_agent, run, simulate
 from bandits.analysis.results.cells import by_environment, flatten_nested
 from bandits.analysis.results.tables import pivot_tables
-from bandits.analysis.results.titles import read_title
 from bandits.cli import main
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume
 from bandits.scheduler import Settings
-from bandits.text.labels import get_title
 
 COINS = environment("bernoulli", means=[0.0, 1.0])
 TEAM = environment("collaborative", n_learners=4, n_bandits=1, n_arms=8)
@@ -164,15 +162,6 @@ def test_folder_tells_a_typed_title_from_a_sweep_also_after_resuming(tmp_path):
         assert store(tmp_path / "run", specs, ["ucb1"]).table().columns == columns
         resume(tmp_path / "run", settings=IN_PROCESS, replications=3)
         assert load(tmp_path / "run").table().columns == columns
-
-
-@pytest.mark.parametrize(
-    ("title", "sweep"), [("Beta(2, 5)", ""), ("G(n=9)", ""), ("A (sd=1)", ""), ("A (b)", "(sd=1)"), ("A", "(sigma=1)")]
-)
-def test_title_of_an_older_run_ends_before_brackets_with_parameters(title, sweep):
-    stored = {"name": "gaussian", "parameters": {"sd": 1}, "title": title + sweep}
-    label = read_title(stored, typed=())
-    assert (label, get_title(label)) == (title + sweep, title)
 
 
 def test_tables_name_network_files_and_frames_keep_the_numbers(tmp_path):

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
 from ....io.plugins.secret_digests import mark_secrets
+from ....text.label_json import export_label, import_label
+from ....text.labels import LabelParts, Setting, as_call, make_setting, make_text, make_title, print_label
 from ..typed_values import Form, join_value
-from ..values import format_parameters, to_json_data
+from ..values import format_for_label, is_edge_list, to_json_data, to_plain_data
 from .entry import drop_naming_parameters
 from .fields import SpecFields
 
@@ -36,21 +38,25 @@ def advise_on_attribute(kind: str, name: str) -> str | None:
 
 
 def format_label(spec: SpecFields) -> str:
-    """Return the title, or the name with the given parameters, in which long lists are shortened."""
-    if spec.title is not None:
-        return mark_secrets(spec.title)
-    parameters = mark_secrets(drop_naming_parameters(spec, spec.given))
-    if parameters:
-        return f"{spec.name}({format_parameters(parameters)})"
-    return spec.name
+    """Return the title, or the name with the given parameters, in which long lists are shortened. It has a record."""
+    return _build_label(spec, _label_value)
 
 
 def format_full_label(spec: SpecFields) -> str:
-    """Return the title, or the name with the given parameters in full."""
-    if spec.title is not None:
-        return mark_secrets(spec.title)
-    parameters = mark_secrets(drop_naming_parameters(spec, spec.given))
-    return format_call(spec.name, {name: _format_full_value(value) for name, value in parameters.items()})
+    """Return the title, or the name with the given parameters in full. It has a record."""
+    return _build_label(spec, _label_full_value)
+
+
+def get_title_label(spec: SpecFields) -> str:
+    """Return the title with its record; "" if there is no title."""
+    if spec.title_parts and (label := print_label(spec.title_parts)) == spec.title:
+        return label
+    return make_title(spec.title or "")
+
+
+def list_label_settings(parameters: Mapping[str, Any]) -> list[str]:
+    """Return the labels of parameters, such as ``c=2``, for `as_call`."""
+    return [make_setting(name, _label_value(value)) for name, value in mark_secrets(parameters).items()]
 
 
 def format_declaration(spec: SpecFields) -> str:
@@ -79,6 +85,35 @@ def format_nested(name: str, parameters: Mapping[str, Any]) -> str:
     return format_call(name, {key: repr(value) for key, value in sorted(parameters.items())})
 
 
+def _build_label(spec: SpecFields, label_value: Callable[[Any], str]) -> str:
+    if spec.title is not None:
+        return import_label(mark_secrets(export_label(get_title_label(spec))))
+    parameters = mark_secrets(drop_naming_parameters(spec, spec.given))
+    return as_call(spec.name, [make_setting(name, label_value(value)) for name, value in parameters.items()])
+
+
+def _label_value(value: Any) -> str:
+    """Return the label of a value. A text, or a list with texts, is marked as the user's, and so stays as it is."""
+    if isinstance(value, SpecFields):
+        return format_label(value)
+
+    value = value if is_edge_list(value) else to_plain_data(value)
+    text = format_for_label(value)
+    if isinstance(value, dict) and text.startswith("{"):  # a graph is shown by its size
+        items = (Setting(key, make_text(repr(v)) if isinstance(v, str) else repr(v)) for key, v in value.items())
+        mapping = print_label(LabelParts("", tuple(items), kind="mapping"))
+        return mapping if mapping == text else make_text(text)
+    has_text = isinstance(value, str) or (isinstance(value, list) and any(isinstance(item, str) for item in value))
+    return make_text(text) if has_text else text
+
+
+def _label_full_value(value: object) -> str:
+    if isinstance(value, SpecFields):
+        return format_full_label(value)
+    text = json.dumps(to_json_data(value))
+    return make_text(text) if isinstance(value, str) else text
+
+
 def _format_value(data: object, form: Form) -> str:
     """Return a stored parameter as it is written in Python."""
     if form is None:
@@ -87,9 +122,3 @@ def _format_value(data: object, form: Form) -> str:
         with suppress(ValueError):
             return repr(join_value(data, form))
     return str(data)
-
-
-def _format_full_value(value: object) -> str:
-    if isinstance(value, SpecFields):
-        return format_full_label(value)
-    return json.dumps(to_json_data(value))
