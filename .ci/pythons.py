@@ -94,7 +94,7 @@ def try_uv(python: str | None) -> str:
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     (on_ray,) = re.findall(r"^ +(bandits run .*--backend ray)$", readme, flags=re.MULTILINE)
 
-    version = runpy.run_path(str(ROOT / "bandits/version.py"))["__version__"]
+    version = runpy.run_path(str(ROOT / "bandits/system/version.py"))["__version__"]
     in_project = ["uv", "--directory", "../study"]
     check_backend = "import json, sys; sys.exit(json.load(open('run/run.json'))['backend'] != 'ray')"
     return run_in_clone(

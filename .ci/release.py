@@ -52,7 +52,7 @@ def problems(root: Path) -> Iterator[str]:
     if changed := output("git", "status", "--porcelain", cwd=root):
         yield f"commit or remove what git does not know: {', '.join(line[3:] for line in changed.splitlines())}"
     if output("git", "tag", "--list", f"v{number}", cwd=root):
-        yield f"v{number} is released: raise the version in bandits/version.py"
+        yield f"v{number} is released: raise the version in bandits/system/version.py"
     dated = rf"^## {re.escape(number)} \(\d{{4}}-\d\d-\d\d\)"
     if not re.search(dated, (root / "CHANGELOG.md").read_text(), flags=re.M):
         yield f"CHANGELOG.md has no heading '## {number} (YYYY-MM-DD)': give the version its date"
@@ -64,7 +64,7 @@ def problems(root: Path) -> Iterator[str]:
 
 def version(root: Path) -> str:
     """The version that the files have."""
-    return (root / "bandits/version.py").read_text().partition("__version__ = ")[2].split('"')[1]
+    return (root / "bandits/system/version.py").read_text().partition("__version__ = ")[2].split('"')[1]
 
 
 def build() -> list[Path]:

@@ -17,4 +17,4 @@ if __name__ == "bandits.experiments":
 
     __all__ = export_folder(sys.modules[__name__])
 else:
-    runpy.run_path(str(Path(__file__).parents[1] / "bandits/checkout.py"))["import_user_module"](__name__)
+    runpy.run_path(str(Path(__file__).parents[1] / "bandits/system/checkout.py"))["import_user_module"](__name__)

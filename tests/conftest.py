@@ -21,15 +21,17 @@ import pytest
 import snippets
 from ray_nodes import skip_after_timeout
 
-from bandits import registry, secret_filter
+from bandits import registry
 from bandits.cli import main
-from bandits.io.plugins import callables
-from bandits.io.plugins import files as plugins
-from bandits.numerics import compiled
-from bandits.numerics.compile_notice import notice
-from bandits.runs import provenance, run
+from bandits.numerics.jit import compiled
+from bandits.numerics.jit.compile_notice import notice
+from bandits.plugins import callables
+from bandits.plugins import files as plugins
+from bandits.runs import run
+from bandits.runs.tracking import provenance
 from bandits.scheduler.ray_address import RayTimedOut
 from bandits.scheduler.ray_backend import RayBackend
+from bandits.system import secret_filter
 
 gc.set_threshold(20_000, 50, 100)  # hundreds of thousands of objects are imported, which need not be searched so often
 atexit.register(gc.unfreeze)  # else DuckDB reports what was frozen as leaked

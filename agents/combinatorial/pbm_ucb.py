@@ -20,9 +20,9 @@ from typing import Any
 import numpy as np
 
 from bandits import checks, register_agent
-from bandits.feedback import read_slate_outcomes
 from bandits.numerics.kernels import HUGE, log
 from bandits.numerics.streams import Streams
+from bandits.problem.feedback import read_slate_outcomes
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
 from .._estimates import average

@@ -57,8 +57,8 @@ def _check_kernels() -> dict[str, Any]:
         state = f"{type(error).__name__}: {error}"
         return make_record("compiled kernels", state, False, "reinstall numba and llvmlite")
 
-    from ..numerics.kernel_cache import cache_folder, why_not_kept
-    from ..numerics.numba_internals import lost
+    from ..numerics.jit.kernel_cache import cache_folder, why_not_kept
+    from ..numerics.jit.numba_internals import lost
 
     if lost:
         state = f"work, but more slowly: this numba does not allow {', '.join(sorted(lost))}"

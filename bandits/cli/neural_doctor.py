@@ -75,14 +75,14 @@ def _query_nvidia_smi() -> str:
 def _check_memory() -> dict[str, Any]:
     import psutil
 
-    from ..numerics.memory import memory_left
+    from ..system.memory import memory_left
 
     free = int(min(psutil.virtual_memory().available, memory_left()))
     return make_record("memory", f"{free / _GIB:.1f} GiB free; {describe_capacity(free)}", True, required=False)
 
 
 def _check_weights() -> dict[str, Any]:
-    from ..io.store.cache import cache_folder
+    from ..store.cache import cache_folder
 
     sizes = [
         path.stat().st_size

@@ -11,10 +11,10 @@ import typer
 
 from ..analysis.results.caveats import list_caveats, list_left_out, list_outdated_figures, read_warnings
 from ..errors import NotLogged
-from ..io.store.run_folder import RunFolder
 from ..runs import Run
 from ..runs.result_files import expand_paths
-from ..shell import shell_quote
+from ..store.run_folder import RunFolder
+from ..system.shell import shell_quote
 from ..text.tables import print_parts
 from ..text.terminal import print_json, print_remarks, remark, say
 from .options import Display

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from ..errors import BadParameter
 from ..registry import Entry
-from ..version import __version__
+from ..system.version import __version__
 
 _LOOP_KERNELS = {"round_kernels", "round_kernel", "revealing_kernel"}  # repeat a round, for the compiled loop
 _OWN_ROUNDS = {"_can_play_own_rounds", "_act_each", "_update_each"}  # repeat a round, for arriving learners

@@ -15,12 +15,12 @@ from ..applications.tuning.trial_search import proposes_trials
 from ..applications.tuning.trial_space import decode_space
 from ..applications.tuning.trials import Tuned, tune
 from ..errors import BadParameter
-from ..io.store.run_entries import SearchEntry
-from ..io.store.run_folder import RunFolder
 from ..neural.experiment import NeuralExperiment
 from ..scheduler.settings import Settings
-from ..shell import shell_quote
 from ..simulation.specs import Spec, agent
+from ..store.run_entries import SearchEntry
+from ..store.run_folder import RunFolder
+from ..system.shell import shell_quote
 from ..text.terminal import print_remarks
 from .assignments import list_receivers
 from .experiments import apply_changes

@@ -10,7 +10,7 @@ from typing import Annotated, Any
 
 from typer import Context, Option
 
-from ..numerics.compile_notice import notice
+from ..numerics.jit.compile_notice import notice
 from ..text.terminal import remark
 
 

@@ -19,7 +19,7 @@ from ..analysis.plots.heights import choose_axis_top
 from ..analysis.results.cells import CellInfo, group_by_environment
 from ..analysis.results.log import Curve, Log, load_regret
 from ..errors import UsageError
-from ..shell import shell_quote
+from ..system.shell import shell_quote
 from ..text.numbers import number
 from ..text.terminal import rich_line, say
 from ..text.wording import count

@@ -1,1 +1,1 @@
-"""Input and output: run folders, users' tables and plug-in files."""
+"""Files of input: users' tables and graphs, and the weights of pre-trained models."""

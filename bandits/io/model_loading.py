@@ -11,7 +11,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ..scopes import set_environment
+from ..system.scopes import set_environment
 
 # Every `torch.load` reads these variables. The first overrules the call's arguments, and setting both is an error.
 _FORCE_WEIGHTS_ONLY = "TORCH_FORCE_WEIGHTS_ONLY_LOAD"

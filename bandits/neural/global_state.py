@@ -17,8 +17,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..io.plugins.import_watch import watch_imports
-from ..io.plugins.subprocesses import read_start_method
+from ..plugins.subprocesses import read_start_method
+from ..system.import_watch import watch_imports
 
 State = dict[str, object]  # values by the name of the setting
 

@@ -1,6 +1,6 @@
 """All that a neural plug-in registers with. Importing this module does not import torch."""
 
-from ..registration import register_listener, register_recipe, register_trial
+from ..registry.decorators import register_listener, register_recipe, register_trial
 from .methods.diffusion.denoisers import register_denoiser, register_metric
 from .methods.diffusion.noise_search.rewards import register_reward
 from .methods.diffusion.restorers import register_operator, register_restorer

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from ..io.store.cache import cache_folder
 from ..simulation.specs import compute_key
+from ..store.cache import cache_folder
 
 
 class ProgressFile:

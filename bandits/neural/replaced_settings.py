@@ -11,7 +11,7 @@ import os
 import sys
 from collections.abc import Iterator, Mapping
 
-from ..io.plugins.recorder import get_recorder
+from ..plugins.recorder import get_recorder
 from ..scheduler.gpus import Kernels
 from .global_state import read_torch_setting
 

@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import DTypeLike, NDArray
 
-from .memory import memory_left
+from ..system.memory import memory_left
 
 BoolArray = NDArray[np.bool_]
 FloatArray = NDArray[np.float64]

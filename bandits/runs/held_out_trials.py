@@ -21,8 +21,6 @@ from ..analysis.results.trials.summaries import direction, find_primary_metric, 
 from ..analysis.results.trials.variants import TrialFacts, Variant
 from ..analysis.statistics.comparison import LARGER_IS_BETTER
 from ..errors import BadParameter, FailureWarning, NotLogged
-from ..io.store.run_entries import ChoiceEntry, ExtraEntries, FailureEntry, TuningEntry
-from ..io.store.run_folder import TUNING, RunFolder
 from ..neural.added_methods import identify_task
 from ..neural.experiment import NeuralExperiment
 from ..neural.trials.cells import TrialCell, read_trial_properties
@@ -40,6 +38,8 @@ from ..simulation.declaring.definitions import list_user_methods
 from ..simulation.declaring.spec.texts import get_title_label
 from ..simulation.declaring.values import format_parameters
 from ..simulation.specs import Spec
+from ..store.run_entries import ChoiceEntry, ExtraEntries, FailureEntry, TuningEntry
+from ..store.run_folder import TUNING, RunFolder
 from ..text.labels import as_call, drop_settings, make_setting
 from ..text.wording import join_first_names, shorten_text
 from .declarations import plan_experiment

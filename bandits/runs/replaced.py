@@ -9,10 +9,10 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..errors import RunFolderError
-from ..io.store.parts import Part, encode, identify_part, missing_ranges, read_table_metadata
-from ..io.store.run_folder import RunFolder
-from ..io.store.run_record import RunRecord
-from .code_record import copy_sources
+from ..store.parts import Part, encode, identify_part, missing_ranges, read_table_metadata
+from ..store.run_folder import RunFolder
+from ..store.run_record import RunRecord
+from .tracking.code_record import copy_sources
 
 
 def replace_cells(folder: RunFolder, record: RunRecord, keys: Collection[str]) -> RunFolder:

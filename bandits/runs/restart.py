@@ -7,13 +7,13 @@ import os
 from pathlib import Path
 
 from ..errors import RunFolderError
-from ..io.plugins.inputs import find_change
-from ..io.store.run_folder import RunFolder
+from ..plugins.inputs import find_change
 from ..scheduler.declaration import Declaration
 from ..scheduler.settings import Settings
 from ..simulation.specs import are_equal_declarations
-from .provenance import is_same_code
-from .staleness import list_run_inputs
+from ..store.run_folder import RunFolder
+from .tracking.provenance import is_same_code
+from .tracking.staleness import list_run_inputs
 
 
 def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePosixPath
 
 from ..errors import RunFolderError
-from ..io.store.run_folder import RunFolder
+from ..store.run_folder import RunFolder
 
 ALL_SAMPLES = "samples"  # the replications of a trial share this subfolder, because FID tools read one flat folder
 ALL_PROMPTS = f"{ALL_SAMPLES}/prompts.jsonl"  # the lines of all replications are joined

@@ -19,17 +19,17 @@ from ..analysis.results.grouping import group_by
 from ..analysis.results.stored_cells import read_key_parameters
 from ..analysis.results.versions import normalise_stored_spec
 from ..errors import RunFolderError
-from ..io.migrations.releases import find_version_in_release
-from ..io.migrations.runs import find_played_release
-from ..io.plugins.secret_digests import mark_secrets
-from ..io.store.large_values import list_rows
-from ..io.store.run_folder import RunFolder
-from ..io.store.run_record import RunRecord
+from ..plugins.secret_digests import mark_secrets
 from ..scheduler.declaration import Declaration
 from ..scheduler.jobs import AnyCell
 from ..simulation.declaring.definitions import list_cell_specs
 from ..simulation.declaring.spec.keys import ENGINE_VERSIONS
 from ..simulation.specs import Spec
+from ..store.large_values import list_rows
+from ..store.migrations.releases import find_version_in_release
+from ..store.migrations.runs import find_played_release
+from ..store.run_folder import RunFolder
+from ..store.run_record import RunRecord
 from .declarations import ExperimentPlan
 
 C = TypeVar("C", bound=AnyCell)

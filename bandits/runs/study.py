@@ -13,9 +13,9 @@ from ..analysis.results.caveats import list_caveats, list_outdated_figures
 from ..analysis.results.log import Log, load
 from ..analysis.results.stored_warnings import list_warnings
 from ..errors import BackendLost, BadParameter, PlayError
-from ..io.plugins.sources import is_installed
-from ..io.store.run_folder import RunFolder
+from ..errors.warning_hooks import skip_repeated_warnings
 from ..neural.experiment import NeuralExperiment
+from ..plugins.sources import is_installed
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.processes import exit_if_worker_importing
@@ -23,11 +23,11 @@ from ..scheduler.progress import bars_on_terminal
 from ..scheduler.settings import Settings
 from ..simulation.cells.assumptions.notes import are_notes_shown
 from ..simulation.experiment import Experiment
+from ..store.run_folder import RunFolder
 from ..text.terminal import remark
-from ..warning_hooks import skip_repeated_warnings
-from .code_state import find_diverged_modules
 from .held_out import Tuning, tune_and_run
 from .run import Run
+from .tracking.code_state import find_diverged_modules
 from .update import Request, update
 
 

@@ -14,7 +14,7 @@ from functools import cache
 from typing import Any
 
 from ..errors import UsageError
-from ..scopes import set_environment
+from ..system.scopes import set_environment
 
 VISIBLE_DEVICES = "CUDA_VISIBLE_DEVICES"
 NO_GPU = ""  # the value that hides all GPUs

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ..errors import AdviceWarning, AssumptionWarning, PlayError
-from ..io.plugins.user_code import NOTHING, UserCode, user_code
+from ..plugins.user_code import NOTHING, UserCode, user_code
 from .assigned_gpus import NO_GPU
 from .calls import Call
 from .gpus import list_gpu_slots

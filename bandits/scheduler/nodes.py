@@ -1,7 +1,7 @@
 """Comparison of nodes with the driver: a node plays the driver's code and data, or its cells fail.
 
 The node lists the inputs of each task (`Node`), and the driver compares them with its own (`NodeCheck`), by the rules
-of `bandits.io.plugins.comparison`. Only hashes travel, since variables may hold secrets.
+of `bandits.plugins.comparison`. Only hashes travel, since variables may hold secrets.
 
 The driver hashes its modules when the run starts. A node lists only those that differ, for there are hundreds.
 """
@@ -18,9 +18,8 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-from ..checkout import FOLDERS
 from ..errors import BanditsError
-from ..io.plugins.comparison import (
+from ..plugins.comparison import (
     LIBRARIES,
     Read,
     are_different,
@@ -31,12 +30,13 @@ from ..io.plugins.comparison import (
     list_reads,
     name_reads,
 )
-from ..io.plugins.inputs import PATH_KINDS, VARIABLE_KINDS, Input, hash_value, read_portable_state, read_state
-from ..io.plugins.recorder import NEURAL_LIBRARY, Recorder, get_recorder
-from ..io.plugins.secret_digests import load_digest_key
-from ..io.plugins.sources import hash_code, hash_package, is_module_file, list_imported_modules, locate_module
-from ..io.plugins.user_code import UserCode
+from ..plugins.inputs import PATH_KINDS, VARIABLE_KINDS, Input, hash_value, read_portable_state, read_state
+from ..plugins.recorder import NEURAL_LIBRARY, Recorder, get_recorder
+from ..plugins.secret_digests import load_digest_key
+from ..plugins.sources import hash_code, hash_package, is_module_file, list_imported_modules, locate_module
+from ..plugins.user_code import UserCode
 from ..registry import list_loaded_entries
+from ..system.checkout import FOLDERS
 from ..text.wording import join_first_names
 from .jobs import Job
 

@@ -17,9 +17,9 @@ from multiprocessing import forkserver, resource_tracker, util
 from multiprocessing.connection import Connection
 from typing import Any
 
-from ..io.plugins.user_code import user_code
-from ..numerics.compile_clock import watch_compilation
-from ..scopes import set_environment
+from ..numerics.jit.compile_clock import watch_compilation
+from ..plugins.user_code import user_code
+from ..system.scopes import set_environment
 from ..text.terminal import use_utf8_when_redirected
 from .assigned_gpus import VISIBLE_DEVICES, keep_visible_gpus
 from .signals import defer_signals

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple, cast
 
-from ..io.plugins.fingerprint import fingerprint
+from ..plugins.fingerprint import fingerprint
 from .jobs import Job
 from .tasks import Task
 

@@ -1,7 +1,7 @@
 """The relay: a process that hands the driver's tasks to Ray, and the code that runs on the nodes.
 
 Log rows are sent beside their result, not pickled inside it: a node gets its next task only when Ray has stored the
-rows, so every extra copy keeps the node idle. Input files (`bandits.io.store.driver_files`) go into Ray's object store,
+rows, so every extra copy keeps the node idle. Input files (`bandits.store.driver_files`) go into Ray's object store,
 one object for each content. Each node fetches a file from there once, even a node that joins late. So do large jobs.
 """
 
@@ -31,12 +31,12 @@ from typing import Any, NamedTuple, cast
 
 import numpy as np
 
-from ..checkout import CHECKOUT
 from ..errors import BackendLost, UsageError
-from ..io.plugins.secret_digests import use_driver_key
-from ..io.plugins.user_code import UserCode
-from ..io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
-from ..version import __version__
+from ..plugins.secret_digests import use_driver_key
+from ..plugins.user_code import UserCode
+from ..store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
+from ..system.checkout import CHECKOUT
+from ..system.version import __version__
 from .assigned_gpus import NO_GPU, VISIBLE_DEVICES, keep_visible_gpus
 from .gpu_state import get_loading_seconds
 from .nodes import DriverSetup, Node

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ..io.store.parts import flatten_column
+from ..store.parts import flatten_column
 from .jobs import Replayed
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Literal, cast
 
 from ..errors import UsageError
-from ..numerics.quotas import cpu_quota
+from ..system.quotas import cpu_quota
 from .gpus import Determinism, Kernels, is_share
 from .ray_address import check_address
 

@@ -13,9 +13,9 @@ from typing import Any, TypeVar
 import numpy as np
 
 from ..fast_paths import has_user_methods
-from ..feedback import Feedback
 from ..feedback_graph import Revealed
 from ..numerics.capture import ROUND
+from ..problem.feedback import Feedback
 from ..registry import Entry
 
 T = TypeVar("T")

@@ -234,7 +234,7 @@ class _Loop(NamedTuple):
 
 def _hash_function(function: Any) -> str | None:
     """Hash a function with all that it uses, such as constants of a notebook, whose values are compiled in."""
-    from ..numerics.kernel_cache import fingerprint_or_none
+    from ..numerics.jit.kernel_cache import fingerprint_or_none
 
     return fingerprint_or_none(function)
 
@@ -248,7 +248,7 @@ def _compile_loop(name: str, function: Any, fingerprint: str | None) -> _Loop:
     """
     from numba import njit
 
-    from ..numerics.kernel_cache import recompile_helpers
+    from ..numerics.jit.kernel_cache import recompile_helpers
 
     recompile_helpers(function)
     inlined = name == "update"

@@ -11,7 +11,7 @@ from contextlib import suppress
 import numpy as np
 import pyarrow as pa
 
-from ..numerics.compile_notice import notice
+from ..numerics.jit.compile_notice import notice
 from ..registry import import_folder
 
 notice.wanted = False  # silence the compiler's notice: the run reports which cell a worker compiles
@@ -21,8 +21,8 @@ with suppress(Exception):  # an error recurs, and is reported, where the code is
     import_folder("agent")
     import_folder("environment")
 
-    from ..io.store.parts import column, encode
     from ..numerics.kernels import count_pulls
+    from ..store.parts import column, encode
 
     count_pulls(np.zeros(1, dtype=np.int64), np.zeros((1, 1), dtype=np.int64))
     encode(pa.table({"regret": column(np.zeros(1))}))

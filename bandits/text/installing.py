@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import UsageError
-from ..shell import shell_quote
+from ..system.shell import shell_quote
 
 DISTRIBUTION = "bandits-engine"  # the name for pip; "bandits" on the package index is another project
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from ..secret_filter import hide_secrets
+from ..system.secret_filter import hide_secrets
 
 MAX_LINE_LENGTH = 1000  # per printed line: about twelve lines of a terminal
 MAX_WORD_LENGTH = 300  # characters per word: more than almost any path

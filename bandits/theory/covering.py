@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from ..numerics.arrays import FloatArray
-from ..numerics.compiled import InterpretedAtFirst
+from ..numerics.jit.compiled import InterpretedAtFirst
 from ..numerics.kernels import inline, kernel
 from .simplex import FAILED, new_work, solve_in_work
 

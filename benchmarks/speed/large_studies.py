@@ -14,7 +14,7 @@ import time
 import warnings
 
 from bandits import environment, simulate
-from bandits.numerics.compile_clock import exclude_compilation
+from bandits.numerics.jit.compile_clock import exclude_compilation
 from bandits.simulation.specs import Spec
 
 

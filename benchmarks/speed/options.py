@@ -17,7 +17,7 @@ import pandas as pd
 
 from bandits import Experiment, Feedback, Problem, Streams, environment, register_environment
 from bandits.errors import UsageError
-from bandits.numerics.compile_clock import exclude_compilation
+from bandits.numerics.jit.compile_clock import exclude_compilation
 from bandits.protocol import IntArray
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.specs import Spec

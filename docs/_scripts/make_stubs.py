@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from importlib import import_module
 
-from bandits.checkout import FOLDERS, PACKAGE
 from bandits.registry import _scan_folder
+from bandits.system.checkout import FOLDERS, PACKAGE
 
 HEADER = """\
 # Written by `python docs/_scripts/make_reference.py`. Modules may share a name, such as EXPERIMENT.

@@ -11,7 +11,7 @@ from bandits.errors import BadParameter
 from bandits.io.tables.files import is_file
 from bandits.neural.methods.diffusion.models.recipe_settings import IMAGES, SERIES, SETTINGS
 from bandits.neural.training.declared import Declared
-from bandits.registration import register_recipe
+from bandits.registry.decorators import register_recipe
 
 
 def _check_settings(recipe: str, settings: Mapping[str, Any]) -> None:

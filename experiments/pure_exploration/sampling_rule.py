@@ -11,9 +11,9 @@ import numpy as np
 
 from bandits import agent, checks, environment, register_trial
 from bandits.analysis.results.trials.verdict_rules import DeclaresVerdictRules, VerdictRules
-from bandits.io.store.driver_files import reading_from
 from bandits.scheduler.settings import Settings
 from bandits.simulation.cell import Cell
+from bandits.store.driver_files import reading_from
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch

@@ -12,9 +12,9 @@ from bandits.analysis.results.log import Log
 from bandits.analysis.statistics.comparison import note_rare_failures
 from bandits.environments import GaussianSideObservations
 from bandits.errors import BadParameter, NotLogged
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import start
 from bandits.scheduler import Settings
+from bandits.store.run_folder import RunFolder
 from bandits.text.comparisons import describe_winners
 from bandits.text.numbers import format_with_interval
 

@@ -9,8 +9,8 @@ import pytest
 from bandits import Bound, Experiment, environment, load, run, simulate
 from bandits.analysis.results.stored_cells import read_facts
 from bandits.cli.export import as_latex
-from bandits.io.migrations.runs import migrate_cells
-from bandits.io.store.run_folder import RunFolder
+from bandits.store.migrations.runs import migrate_cells
+from bandits.store.run_folder import RunFolder
 
 PROVED = "lower bound, full cooperation (asymptotic), C ln t"
 CONJECTURED = "conjectured lower bound, context unaware (asymptotic), C′ ln t"

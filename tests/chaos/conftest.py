@@ -31,11 +31,11 @@ def tally(record_property) -> Callable[[str, bool], None]:
 def small_parts() -> Iterator[None]:
     """Cells get several parts, and runs begin at once: nobody looks again and again at what code there is."""
     from bandits.runs import run as runs
-    from bandits.runs import staleness
+    from bandits.runs.tracking import staleness
     from bandits.scheduler import task_queue
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("bandits.runs.provenance.read_versions", lambda: {"bandits": "test"})
+        patch.setattr("bandits.runs.tracking.provenance.read_versions", lambda: {"bandits": "test"})
         code = runs.list_code_hashes()
         patch.setattr(task_queue, "MAX_ROWS", 12)
         patch.setattr(runs, "list_code_hashes", lambda facts=None: code)

@@ -13,10 +13,10 @@ import pytest
 
 from bandits import Experiment, agent, environment, load
 from bandits.errors import BanditsError
-from bandits.io.store.parts import encode, identify_part
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start, verify
 from bandits.scheduler.settings import Settings
+from bandits.store.parts import encode, identify_part
+from bandits.store.run_folder import RunFolder
 
 pytestmark = pytest.mark.usefixtures("small_parts")
 

@@ -11,9 +11,9 @@ from faulty_disk import FaultyDisk, PowerLoss
 
 from bandits import Experiment, agent, environment, load
 from bandits.errors import RunFolderError, StoreError
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start
 from bandits.scheduler.settings import Settings
+from bandits.store.run_folder import RunFolder
 
 pytestmark = pytest.mark.usefixtures("small_parts")
 

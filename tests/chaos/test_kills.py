@@ -20,12 +20,12 @@ from ray_nodes import QUIET, Nodes
 from bandits import agent, load_plugin
 from bandits.cli.experiments import find_experiment
 from bandits.errors import FailureWarning
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start
 from bandits.scheduler import task_queue
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.simulation.job import SimulationJob
+from bandits.store.run_folder import RunFolder
 
 pytestmark = pytest.mark.slow
 

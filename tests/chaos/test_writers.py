@@ -12,12 +12,12 @@ import pytest
 
 from bandits import Experiment, agent, environment, load
 from bandits.errors import RunFolderError, StoreError
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start, verify
 from bandits.runs.run import extend
 from bandits.scheduler import task_queue
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
+from bandits.store.run_folder import RunFolder
 
 pytestmark = pytest.mark.usefixtures("small_parts")
 

@@ -58,7 +58,7 @@ PLUGINS = {
     "experiment": "find_rate()",
     "trial": declare_trial("find_rate()"),
     "recipe": declare_trial("batch.trained('mine')")
-    + "from bandits.neural.training.declared import Declared\nfrom bandits.registration import register_recipe\n"
+    + "from bandits.neural.training.declared import Declared\nfrom bandits.registry.decorators import register_recipe\n"
     + "register_recipe('mine', Declared({'steps': 2}, load=find_rate))",
     "listener": declare_trial("batch.log(1, 'loss', 0.5)")
     + "@register_listener('mine')\ndef listen(batch, step, metric, values): find_rate()",

@@ -14,9 +14,9 @@ from rich.console import Console
 from bandits import Experiment, agent, environment
 from bandits.cli import watch
 from bandits.cli.terminal_plot import plot
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
+from bandits.store.run_folder import RunFolder
 
 STUDY = Experiment(
     name="study",

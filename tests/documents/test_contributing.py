@@ -12,7 +12,7 @@ TESTS = {
     Path("tests/agents/test_moss.py"): "",
     Path("tests/cli/test_moss.py"): "",
     Path("tests/agents/best_arm/test_best_arm.py"): 'agent("kl_lucb")',
-    Path("tests/runs/test_merge.py"): "from bandits.io.store.parts import Part",
+    Path("tests/runs/test_merge.py"): "from bandits.store.parts import Part",
 }
 
 
@@ -21,7 +21,7 @@ TESTS = {
     [
         ("agents/stochastic/moss.py", ["tests/agents/test_moss.py"]),
         ("agents/best_arm/lucb.py", ["tests/agents/best_arm/test_best_arm.py"]),
-        ("bandits/io/store/parts.py", ["tests/runs/test_merge.py"]),
+        ("bandits/store/parts.py", ["tests/runs/test_merge.py"]),
         ("tests/cli/test_moss.py", ["tests/cli/test_moss.py"]),
         ("docs/_scripts/make_site.py", []),
     ],
@@ -32,11 +32,11 @@ def test_changed_file_selects_the_nearest_tests(changed, expected):
     assert find(Path(changed), TESTS) == list(map(Path, expected))
 
 
-@pytest.mark.parametrize("changed", ["agents/best_arm/_identify.py", "bandits/io/store/outline.py"])
+@pytest.mark.parametrize("changed", ["agents/best_arm/_identify.py", "bandits/store/outline.py"])
 def test_module_without_tests_selects_those_of_its_importers(changed):
     select = runpy.run_path(str(ROOT / ".ci/changed_tests.py"))["select_tests"]
     tests = {Path("tests/agents/best_arm/test_best_arm.py"): 'agent("sequential_halving") agent("kl_lucb")'}
-    tests[Path("tests/runs/test_merge.py")] = "from bandits.io.store.parts import Part"
+    tests[Path("tests/runs/test_merge.py")] = "from bandits.store.parts import Part"
 
     expected = "tests/agents/best_arm/test_best_arm.py" if changed.startswith("agents") else "tests/runs/test_merge.py"
     assert select(Path(changed), tests) == [Path(expected)]

@@ -13,7 +13,7 @@ from make_stubs import format_stub
 from snippets import blocks
 
 from bandits import Experiment
-from bandits.checkout import FOLDERS
+from bandits.system.checkout import FOLDERS
 
 ROOT = Path(__file__).parents[2]
 CALLS = """\

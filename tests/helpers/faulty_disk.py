@@ -1,4 +1,4 @@
-"""Fault injection for `bandits.io.store.disk`: an I/O error or a power loss at the n-th operation.
+"""Fault injection for `bandits.store.disk`: an I/O error or a power loss at the n-th operation.
 
 Only flushed state is sure to survive a power loss: a file's data and a folder's entries as of the last ``fsync``.
 A disk may also have written other entries. `FaultyDisk.survivors` gives both extremes.

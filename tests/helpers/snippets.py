@@ -32,7 +32,7 @@ import yaml
 
 from bandits import registry
 from bandits.cli import main
-from bandits.io.plugins import files as plugins
+from bandits.plugins import files as plugins
 
 ROOT = Path(__file__).parents[2]
 GENERATED = {"README", "agents", "command-line", "environments", "experiments", "python", "trials"}

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
 
-from bandits.io.plugins import inputs
+from bandits.plugins import inputs
 from bandits.scheduler import ray_backend, ray_relay, settings
 from bandits.scheduler.processes import start_process
 

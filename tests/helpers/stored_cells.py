@@ -2,7 +2,7 @@
 
 import pyarrow.parquet as pq
 
-from bandits.io.store.run_folder import RunFolder
+from bandits.store.run_folder import RunFolder
 
 
 def store_without_defaults(folder):

@@ -8,8 +8,8 @@ import sys
 import pytest
 from sklearn.feature_extraction.text import TfidfVectorizer
 
-from bandits.io.plugins.fingerprint import fingerprint
-from bandits.io.plugins.subprocesses import pickle_with_script_classes
+from bandits.plugins.fingerprint import fingerprint
+from bandits.plugins.subprocesses import pickle_with_script_classes
 
 TEXTS = ["the red cat", "a blue dog"]
 SCRIPT = """
@@ -17,7 +17,7 @@ import diffusers, peft, torch, transformers
 from sklearn.feature_extraction.text import CountVectorizer, TfidfVectorizer
 from sklearn.linear_model import LogisticRegression
 from sklearn.pipeline import make_pipeline
-from bandits.io.plugins.fingerprint import fingerprint
+from bandits.plugins.fingerprint import fingerprint
 
 def build_model():
     return transformers.GPT2LMHeadModel(transformers.GPT2Config(vocab_size=9, n_embd=4, n_head=1, n_layer=1))
@@ -92,8 +92,8 @@ def test_objects_that_need_no_rule_keep_their_plain_fingerprints(monkeypatch):
     values = (from_file, with_one_default, TfidfVectorizer(), {"_stop_words_id": id(None)})
     digest = fingerprint(values).digest
 
-    monkeypatch.setattr("bandits.io.plugins.fingerprint.reduce_vectorizer", lambda value: None)
-    monkeypatch.setattr("bandits.io.plugins.fingerprint.normalise_item", lambda item: item)
+    monkeypatch.setattr("bandits.plugins.fingerprint.reduce_vectorizer", lambda value: None)
+    monkeypatch.setattr("bandits.plugins.fingerprint.normalise_item", lambda item: item)
 
     assert digest is not None
     assert fingerprint(values).digest == digest

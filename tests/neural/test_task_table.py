@@ -9,8 +9,8 @@ from scipy import stats
 
 from bandits import NeuralExperiment, load, register_trial, run, trial
 from bandits.analysis.report import write_report
-from bandits.io.store.run_folder import RunFolder
 from bandits.scheduler.settings import Settings
+from bandits.store.run_folder import RunFolder
 
 SERIAL = Settings("serial", debug=True)
 BEST_RATES = {"CoLA": 0.1, "MNLI": 1.0, "wiki": 1.0}

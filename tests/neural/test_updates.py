@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from bandits import load
-from bandits.io.store.weights import read_weights
-from bandits.runs import provenance
+from bandits.runs.tracking import provenance
+from bandits.store.weights import read_weights
 
 pytest.importorskip("torch")
 pytestmark = pytest.mark.slow

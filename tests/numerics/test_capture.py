@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from numba.typed import List
 
-from bandits.numerics import call_table, numba_internals
+from bandits.numerics import call_table
 from bandits.numerics.call_table import FINISHED, CallTable, can_run_call_tables, run_rows
 from bandits.numerics.capture import (
     ROUND,
@@ -20,6 +20,7 @@ from bandits.numerics.capture import (
     launch_each,
     launch_if,
 )
+from bandits.numerics.jit import numba_internals
 from bandits.numerics.kernels import kernel
 
 

@@ -14,10 +14,10 @@ import psutil
 import pytest
 
 from bandits import Experiment, agent, environment, load
-from bandits.io.store.run_folder import RunFolder
-from bandits.numerics.memory import memory, memory_left
 from bandits.runs import start
 from bandits.scheduler import Settings, processes
+from bandits.store.run_folder import RunFolder
+from bandits.system.memory import memory, memory_left
 
 SPAWN = 'from bandits.scheduler import processes\nprocesses.START_METHOD = "spawn"\n'
 STUDY = """

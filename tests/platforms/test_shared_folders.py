@@ -12,9 +12,9 @@ import pytest
 
 from bandits import load
 from bandits.errors import StoreError
-from bandits.io.store.disk import Disk
-from bandits.io.store.folders import FolderInUse
-from bandits.io.store.run_folder import RunFolder
+from bandits.store.disk import Disk
+from bandits.store.folders import FolderInUse
+from bandits.store.run_folder import RunFolder
 
 RUN = ("run", "--environment", "bernoulli(means=[0.3,0.6])", "--agents", "ucb1,uniform", "--horizon", 20)
 RUN += ("--replications", 4, "--backend", "serial", "--out", "run")

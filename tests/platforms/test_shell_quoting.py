@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from bandits import shell
 from bandits.errors import DamagedPart
-from bandits.shell import shell_quote
+from bandits.system import shell
+from bandits.system.shell import shell_quote
 
 PORTABLE = [
     "--out", "results/a-1", "ucb1,imed", "0.10,1e3,007", "a=b,c=d", "a-b,c-d", "a,", "a,-b", "1..30", "-0.50", "-a.b",

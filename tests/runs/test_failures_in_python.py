@@ -8,9 +8,9 @@ import pytest
 
 from bandits import Experiment, agent, environment, load, register_agent
 from bandits.errors import FailureWarning
-from bandits.io.store import run_folder
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
+from bandits.store import run_folder
 
 WARNING = r"^breaks on .*out of order.*bandits resume"
 

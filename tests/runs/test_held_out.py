@@ -8,11 +8,11 @@ import pytest
 
 from bandits import Experiment, agent, environment, load, run
 from bandits.errors import BadParameter
-from bandits.io.store.run_folder import RunFolder
-from bandits.runs import provenance
 from bandits.runs.held_out import _describe_choice, group_settings_by_agent
 from bandits.runs.in_process import play_here
+from bandits.runs.tracking import provenance
 from bandits.scheduler.settings import Settings
+from bandits.store.run_folder import RunFolder
 
 SERIAL = Settings("serial")
 QUIET = ("--quiet", "--backend", "serial")

@@ -11,17 +11,18 @@ import pytest
 from bandits import NeuralExperiment, load, register_trial, run, trial
 from bandits.cli.agent_names import choose_trials
 from bandits.errors import BadParameter, NotLogged
-from bandits.io.store.run_folder import RunFolder
-from bandits.io.store.run_notes import list_run_notes
 from bandits.neural.methods.diffusion.restorers import register_operator, register_restorer
 from bandits.neural.methods.unlearning.methods import register_unlearner
 from bandits.neural.trials.tuning_settings import group_settings
 from bandits.registry import lookup
-from bandits.runs import held_out_trials, provenance
+from bandits.runs import held_out_trials
 from bandits.runs.held_out import Tuning
+from bandits.runs.tracking import provenance
 from bandits.runs.update import Request
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
+from bandits.store.run_folder import RunFolder
+from bandits.store.run_notes import list_run_notes
 
 pytest.importorskip("torch")
 

@@ -48,7 +48,7 @@ def test_log_larger_than_memory_is_refused():
 
 def test_array_larger_than_memory_is_refused_before_filling(tmp_path, monkeypatch):
     """Linux would grant the allocation, and kill the process while the array is filled."""
-    monkeypatch.setattr("bandits.numerics.memory.memory", lambda: 1e8)
+    monkeypatch.setattr("bandits.system.memory.memory", lambda: 1e8)
     wide = STUDY.replace(environments=[environment("linear", n_arms=2, n_features=5000)], agents=[agent("linucb")])
 
     with pytest.raises(BadParameter, match=r"linucb needs more memory than is available: use fewer"):

@@ -9,7 +9,7 @@ import pytest
 from snippets import as_a_new_process
 
 from bandits import load
-from bandits.runs.staleness import StalenessCheck
+from bandits.runs.tracking.staleness import StalenessCheck
 from bandits.scheduler.progress import SilentProgress
 
 TOKEN = "not-a-real-token-0123456789"

@@ -154,14 +154,14 @@ def test_unknown_metadata_fields_survive_a_resume(bandits, study):
 
 
 def test_unchanged_plugin_needs_no_replay(bandits, study, monkeypatch):
-    monkeypatch.delattr("bandits.runs.staleness._replay")
+    monkeypatch.delattr("bandits.runs.tracking.staleness._replay")
 
     assert bandits("resume", "run", "--replications", 8, *QUIET).code == 0
 
 
 def test_unknown_code_hash_is_replaced_after_a_replay(bandits, study, monkeypatch):
     """Version 0.1.0 recorded no code hash of plug-ins."""
-    monkeypatch.setattr("bandits.runs.provenance.definitions", list)
+    monkeypatch.setattr("bandits.runs.tracking.provenance.definitions", list)
     edit_metadata(lambda facts: facts.update(code=["unknown"]))
 
     assert bandits("resume", "run", "--replications", 8, *QUIET).code == 0

@@ -4,8 +4,8 @@ import pytest
 
 from bandits import agent, environment, simulate
 from bandits.errors import BadParameter
-from bandits.io.migrations.version_table import LAST_RELEASES
 from bandits.registry import lookup
+from bandits.store.migrations.version_table import LAST_RELEASES
 
 COINS = environment("bernoulli", means=[0.3, 0.6])
 

@@ -23,14 +23,14 @@ from bandits import (
 )
 from bandits.cli import main
 from bandits.errors import RunFolderError
-from bandits.io.plugins.secret_digests import mark_secrets
 from bandits.neural.methods.diffusion.samplers import register_sampler
 from bandits.neural.trials.tuning_settings import list_played_parameters
+from bandits.plugins.secret_digests import mark_secrets
 from bandits.runs import resume
 from bandits.scheduler import Settings
-from bandits.secret_filter import format_default, has_mark
 from bandits.simulation.declaring.large_defaults import describe_large
 from bandits.simulation.specs import Spec
+from bandits.system.secret_filter import format_default, has_mark
 
 KEY = "fedcba9876543210-pu-edam"[::-1]  # a run copies this file
 IN_PROCESS = Settings(debug=True)

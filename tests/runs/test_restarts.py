@@ -6,8 +6,9 @@ import pytest
 
 from bandits import Experiment, agent, environment, load
 from bandits.errors import RunFolderError
-from bandits.runs import provenance, start
+from bandits.runs import start
 from bandits.runs.merge import merge
+from bandits.runs.tracking import provenance
 from bandits.scheduler.settings import Settings
 
 COINS = environment("bernoulli", means=[0.6, 0.5])

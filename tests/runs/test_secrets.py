@@ -7,8 +7,9 @@ import pyarrow.parquet as pq
 import pytest
 from snippets import as_a_new_process
 
-from bandits import Policy, Problem, agent, load, register_agent, secret_filter
+from bandits import Policy, Problem, agent, load, register_agent
 from bandits.errors import PolicyFileError
+from bandits.system import secret_filter
 
 KEY = "sk-made-up-4f9a1c7e2b8d6035a1b2"
 PLUGIN = """

@@ -13,12 +13,13 @@ import pytest
 
 from bandits import Experiment, agent, environment, load, run, simulate
 from bandits.errors import RunFolderError
-from bandits.io.store.folders import Folder
-from bandits.io.store.run_folder import RunFolder
-from bandits.io.store.run_notes import list_run_notes
-from bandits.runs import provenance, resume, verify
+from bandits.runs import resume, verify
 from bandits.runs.in_process import play_here
+from bandits.runs.tracking import provenance
 from bandits.scheduler.settings import Settings
+from bandits.store.folders import Folder
+from bandits.store.run_folder import RunFolder
+from bandits.store.run_notes import list_run_notes
 
 SERIAL = Settings("serial")
 QUIET = ("--quiet", "--backend", "serial")
@@ -166,7 +167,7 @@ def test_kill_at_any_write_leaves_a_folder_that_opens_and_loses_nothing(recovery
 def test_changed_package_keeps_only_reproducible_cells(monkeypatch, capsys):
     run(STUDY, "out", settings=SERIAL)
     monkeypatch.setattr(provenance, "_engine_at_start", "edited")
-    monkeypatch.setattr("bandits.runs.staleness._replay", lambda job, *rest: ("ucb1" in job.label, None))
+    monkeypatch.setattr("bandits.runs.tracking.staleness._replay", lambda job, *rest: ("ucb1" in job.label, None))
 
     run(STUDY, "out", settings=SERIAL)
 

@@ -14,17 +14,17 @@ from ray_nodes import QUIET, Nodes
 
 from bandits import Experiment, agent, environment, load, load_plugin, simulate
 from bandits.errors import BadParameter
-from bandits.io.plugins.user_code import NOTHING
-from bandits.io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
-from bandits.io.store.run_folder import RunFolder
 from bandits.io.tables.files import content_of
+from bandits.plugins.user_code import NOTHING
 from bandits.runs import resume, start, verify
 from bandits.scheduler import ray_backend, ray_relay
 from bandits.scheduler.nodes import DriverSetup
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.scheduler.tasks import Task
-from bandits.version import __version__
+from bandits.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
+from bandits.store.run_folder import RunFolder
+from bandits.system.version import __version__
 
 pytestmark = pytest.mark.slow
 

@@ -12,7 +12,7 @@ from small_study import STUDY
 
 from bandits import agent, environment, load
 from bandits.agents.contextual._regression import packed
-from bandits.numerics.compile_clock import exclude_compilation, watch_compilation
+from bandits.numerics.jit.compile_clock import exclude_compilation, watch_compilation
 from bandits.numerics.kernels import kernel
 from bandits.runs import start
 from bandits.scheduler import backends, run_jobs

@@ -12,9 +12,9 @@ import pytest
 from stand_in_node import ADDRESS, StandInNode
 
 from bandits import load, load_plugin
-from bandits.io.plugins import inputs
-from bandits.io.store.run_folder import RunFolder
-from bandits.runs.staleness import iter_part_metadata
+from bandits.plugins import inputs
+from bandits.runs.tracking.staleness import iter_part_metadata
+from bandits.store.run_folder import RunFolder
 
 pytestmark = pytest.mark.filterwarnings("always::UserWarning")
 
@@ -461,7 +461,7 @@ def test_copies_of_large_data_are_compared_without_their_times(tmp_path, monkeyp
 
 
 def test_every_loaded_module_has_the_hash_that_the_driver_lists():
-    from bandits.io.plugins.sources import hash_package
+    from bandits.plugins.sources import hash_package
 
     listed = {
         name: inputs.hash_value(sha256) for name, sha256 in hash_package("bandits").items() if name in sys.modules

@@ -9,11 +9,11 @@ import pytest
 
 from bandits import Experiment, NeuralExperiment, agent, environment, load, register_trial, simulate, trial
 from bandits.analysis.results.stored_cells import seconds_each
-from bandits.io.plugins.import_watch import watch_imports
 from bandits.runs import start
 from bandits.scheduler import Settings, play_clock
 from bandits.scheduler.play_clock import PlayClock, pause_play_clock
 from bandits.scheduler.run_jobs import total_timing
+from bandits.system.import_watch import watch_imports
 
 CLOCKS = {"processor": 0.0, "wall": 0.0}
 COINS = environment("bernoulli", means=[0.3, 0.6])

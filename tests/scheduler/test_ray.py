@@ -20,7 +20,6 @@ import pytest
 from small_study import STUDY
 
 from bandits.errors import BackendLost, FailureWarning, UsageError
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start
 from bandits.scheduler import ray_address, ray_backend, ray_relay, run_jobs
 from bandits.scheduler.backends import RayBackend, choose_backend
@@ -30,7 +29,8 @@ from bandits.scheduler.settings import Settings
 from bandits.scheduler.task_queue import TaskQueue
 from bandits.scheduler.tasks import Task
 from bandits.simulation.job import SimulationJob
-from bandits.version import __version__
+from bandits.store.run_folder import RunFolder
+from bandits.system.version import __version__
 
 
 class MessageRecorder(SilentProgress):

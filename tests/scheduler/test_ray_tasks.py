@@ -14,7 +14,7 @@ import pyarrow as pa
 import pytest
 from ray_nodes import QUIET, Nodes
 
-from bandits.io.plugins.user_code import NOTHING
+from bandits.plugins.user_code import NOTHING
 from bandits.scheduler import ray_relay
 from bandits.scheduler.backends import _choose_ray_task, run_tasks
 from bandits.scheduler.gpu_state import time_loading
@@ -23,7 +23,7 @@ from bandits.scheduler.ray_jobs import JobPacker
 from bandits.scheduler.settings import Settings
 from bandits.scheduler.task_queue import TaskQueue
 from bandits.scheduler.tasks import Result, Task
-from bandits.version import __version__
+from bandits.system.version import __version__
 
 
 @dataclass(frozen=True)

@@ -9,9 +9,9 @@ import pandas as pd
 import pytest
 
 from bandits.cli.export import as_csv
-from bandits.io.store import disk
 from bandits.scheduler import settings, worker
 from bandits.scheduler.worker import Worker, WorkerEnded
+from bandits.store import disk
 
 WINDOWS = SimpleNamespace(platform="win32")
 WORK = SimpleNamespace(what="cell", limit=2.0)
@@ -64,7 +64,7 @@ def test_replacing_an_open_file_is_retried(tmp_path, monkeypatch):
         replace(beside, path)
 
     monkeypatch.setattr(Path, "replace", refuse_twice)
-    monkeypatch.setattr("bandits.atomic_files.sys", WINDOWS)
+    monkeypatch.setattr("bandits.system.atomic_files.sys", WINDOWS)
     disk.Disk().write(tmp_path / "run.json", b"new")
 
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"run.json": b"new"}

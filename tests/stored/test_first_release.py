@@ -13,8 +13,8 @@ import numpy as np
 import pytest
 
 from bandits import Policy, agent, environment, load, simulate
-from bandits.io.migrations.version_table import LAST_RELEASES
 from bandits.registry import lookup
+from bandits.store.migrations.version_table import LAST_RELEASES
 
 HERE = Path(__file__).parent
 CHANGED = {"ucbvi"}

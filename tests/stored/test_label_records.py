@@ -5,9 +5,9 @@ import pytest
 
 from bandits import Experiment, agent, environment, load, register_agent, run, simulate
 from bandits.analysis.results import selection
-from bandits.io.migrations import labels
 from bandits.scheduler import Settings
 from bandits.simulation.cells.cell_table import describe
+from bandits.store.migrations import labels
 from bandits.text.label_json import decode_label, encode_label, import_label
 from bandits.text.labels import Setting, get_parts, get_title, list_settings
 

@@ -18,7 +18,7 @@ from environment_examples import EXAMPLES
 
 from bandits import Experiment, Policy, agent, environment, load_plugin, run, simulate
 from bandits.errors import BanditsError, UsageError
-from bandits.io.plugins import files as plugins
+from bandits.plugins import files as plugins
 from bandits.registry import entries, lookup
 from bandits.scheduler import Settings
 

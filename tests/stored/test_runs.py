@@ -9,11 +9,11 @@ import pytest
 
 from bandits import load, load_plugin, run
 from bandits.errors import RunFolderError
-from bandits.io.migrations.runs import FORMAT, migrate_record
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import verify
 from bandits.runs.merge import merge
 from bandits.scheduler import Settings
+from bandits.store.migrations.runs import FORMAT, migrate_record
+from bandits.store.run_folder import RunFolder
 
 STORED = "study-0.19.0"  # it has misread ragged.csv, whose last four rows have one cell each
 SERIAL = Settings(backend="serial", debug=True)

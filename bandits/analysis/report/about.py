@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...io.store.run_folder import RunFolder
 from ...registry import Kind, find
+from ...store.run_folder import RunFolder
 from ...text.html import Html, html, join_html
 from ..results.caveats import list_caveats, list_left_out
 from ..results.cells import CellInfo

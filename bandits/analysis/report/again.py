@@ -6,11 +6,11 @@ import json
 from collections.abc import Sequence
 
 from ...errors import BanditsError
-from ...io.migrations.releases import COMMITS
-from ...io.store.run_entries import SearchEntry, SourceEntry
-from ...io.store.run_record import RecordLike, RunRecord
 from ...registry import find
-from ...shell import shell_quote
+from ...store.migrations.releases import COMMITS
+from ...store.run_entries import SearchEntry, SourceEntry
+from ...store.run_record import RecordLike, RunRecord
+from ...system.shell import shell_quote
 from ...text.html import Html, html, join_html
 from ..results.versions import list_releases, pin_declaration
 from .tables import facts_table

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from importlib import resources
 from typing import Any
 
-from ...io.store.run_record import RecordLike, RunRecord
+from ...store.run_record import RecordLike, RunRecord
 from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ...text.wording import escape_controls

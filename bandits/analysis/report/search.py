@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...io.store.run_record import RunRecord
-from ...shell import shell_quote
+from ...store.run_record import RunRecord
+from ...system.shell import shell_quote
 from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ..results.trial_log import NeuralLog

@@ -6,8 +6,8 @@ from collections import defaultdict
 from itertools import product
 
 from ...errors import warn_at_caller
-from ...io.plugins.secret_digests import are_digests_equal
-from ...io.store.run_entries import DefinitionEntry
+from ...plugins.secret_digests import are_digests_equal
+from ...store.run_entries import DefinitionEntry
 from .records import Records
 from .trials.records import TrialRecords
 

@@ -14,11 +14,11 @@ import numpy as np
 import pyarrow as pa
 
 from ...errors import DamagedPart, NotLogged, RunFolderError
-from ...io.store.outline import Outline
-from ...io.store.parts import LATER_COLUMNS, Part, flatten_column
-from ...io.store.run_folder import RunFolder
 from ...numerics.arrays import FloatArray, IntArray
 from ...simulation.cells.instances import BOUND_COLUMN
+from ...store.outline import Outline
+from ...store.parts import LATER_COLUMNS, Part, flatten_column
+from ...store.run_folder import RunFolder
 from .cells import CellInfo, expand_instances
 from .derived import NORMALISED, Derivation, find_derivation
 

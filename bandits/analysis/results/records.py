@@ -11,11 +11,11 @@ from typing import Literal
 import numpy as np
 
 from ...errors import BadParameter, NotLogged, RunFolderError
-from ...io.store.outline import Outline, last_decades
-from ...io.store.run_folder import RunFolder, explain_empty_runs
 from ...numerics.arrays import FloatArray, IntArray
 from ...protocol import Bound
 from ...simulation.cells.instances import BOUND_COLUMN
+from ...store.outline import Outline, last_decades
+from ...store.run_folder import RunFolder, explain_empty_runs
 from ..statistics.crossed import Margins, compute_sd
 from ..statistics.intervals import (
     Interval,

@@ -1,6 +1,6 @@
 """Comparison of runs: two results are one cell only if their code and their inputs agree.
 
-The rules are those of a cluster's nodes, in `bandits.io.plugins.comparison`.
+The rules are those of a cluster's nodes, in `bandits.plugins.comparison`.
 """
 
 from __future__ import annotations
@@ -11,12 +11,12 @@ from itertools import product
 from typing import Any
 
 from ...errors import warn_at_caller
-from ...io.plugins.comparison import Read, are_different, describe_difference
-from ...io.plugins.secret_digests import are_digests_equal
-from ...io.store.run_entries import DefinitionEntry
-from ...io.store.run_folder import RunFolder
-from ...io.store.run_record import RunRecord, list_plugin_files
-from ...io.store.run_view import RunView
+from ...plugins.comparison import Read, are_different, describe_difference
+from ...plugins.secret_digests import are_digests_equal
+from ...store.run_entries import DefinitionEntry
+from ...store.run_folder import RunFolder
+from ...store.run_record import RunRecord, list_plugin_files
+from ...store.run_view import RunView
 
 Name = tuple[str, str]  # kind and name, of an input or of one of the user's definitions
 

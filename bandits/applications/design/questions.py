@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 from ...errors import BadParameter
-from ...shell import shell_quote
+from ...system.shell import shell_quote
 from ...text.wording import MOST_NAMED
 
 Goal = Literal["min", "max"]

@@ -8,12 +8,12 @@ from typing import Any
 import numpy as np
 
 from ...analysis.statistics.intervals import check_level
-from ...doubts import record_doubts
 from ...errors import BadParameter
+from ...errors.doubts import record_doubts
+from ...errors.warning_hooks import skip_repeated_warnings
 from ...io.tables.hashing import HASHING
 from ...simulation.specs import Spec
 from ...text.wording import join_first_names
-from ...warning_hooks import skip_repeated_warnings
 from ..design.questions import Reading
 from ..serving.observed import check_whole
 from .estimators import estimate

@@ -17,7 +17,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray, IntArray
-from ...shell import shell_quote
+from ...system.shell import shell_quote
 from ..design.columns import LIKELY, are_equivalent, list_unused_columns, variant_evidence
 from ..design.design import Design, build_design, build_labelled_rows
 from ..design.estimates import Sample, compare, compute_standard_error

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ...analysis.results.log import Log
-from ...shell import shell_quote
+from ...system.shell import shell_quote
 from ...text.tables import Parts, TextTable
 from ...text.wording import count
 from ..ab_testing.verdict import p_text

@@ -9,6 +9,7 @@ from typing import Any, Literal
 
 from ...analysis.results.log import Log
 from ...errors import BadParameter
+from ...errors.warning_hooks import skip_repeated_warnings
 from ...io.tables.file_formats.logs import tabulate_feedback
 from ...io.tables.files import is_file, read_log_table
 from ...io.tables.table import Table
@@ -16,7 +17,6 @@ from ...numerics.streams import Streams
 from ...runs.in_process import play_here
 from ...simulation.experiment import Experiment
 from ...simulation.specs import Spec, agent, environment
-from ...warning_hooks import skip_repeated_warnings
 from ..design.design import Design
 from ..design.questions import Reading
 from .arms import compare_arms

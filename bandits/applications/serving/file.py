@@ -19,10 +19,10 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ...atomic_files import remove_leftovers
 from ...errors import PolicyFileError, StoreError
-from ...io.migrations.policies import FORMAT
-from ...io.store.disk import Disk
+from ...store.disk import Disk
+from ...store.migrations.policies import FORMAT
+from ...system.atomic_files import remove_leftovers
 
 Arrays = Mapping[str, NDArray[Any]]
 

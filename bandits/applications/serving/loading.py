@@ -8,13 +8,13 @@ from typing import Any
 import numpy as np
 
 from ...errors import warn_at_caller
-from ...io.migrations.releases import list_retired_versions
 from ...protocol import Agent
 from ...registry import lookup
 from ...simulation.declaring.classes import get_former_versions
 from ...simulation.later_state import LaterArray
 from ...simulation.specs import Spec
 from ...simulation.state import Leaf, walk_state
+from ...store.migrations.releases import list_retired_versions
 from .knowledge import export_state, find_difference, import_state, is_array, is_plain
 from .ownership import Owner, Ownership, join_path
 

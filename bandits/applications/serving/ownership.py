@@ -11,8 +11,8 @@ from enum import Enum, auto
 from functools import lru_cache
 from typing import NamedTuple
 
-from ...io.plugins.sources import is_installed
 from ...numerics.global_generators import GlobalGenerators
+from ...plugins.sources import is_installed
 from ...protocol import Agent
 from ...simulation.checking.used_names import is_package_code, list_functions, list_names
 from ...simulation.later_state import LaterArray

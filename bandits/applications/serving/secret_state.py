@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 
 from ...errors import PolicyFileError
-from ...io.plugins.secret_digests import mark_secrets, restore_secrets
-from ...secret_filter import has_mark, is_credential_name, note_secrets
+from ...plugins.secret_digests import mark_secrets, restore_secrets
+from ...system.secret_filter import has_mark, is_credential_name, note_secrets
 
 
 def mark_state(state: Mapping[str, Any]) -> dict[str, Any]:

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ...io.store.search_tries import Outcome
-from ...secret_filter import hide_secrets
+from ...store.search_tries import Outcome
+from ...system.secret_filter import hide_secrets
 from .calls import Caller, Calls
 from .command import compare_unit
 from .folder import SearchFolder

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import cast
 
 from ...errors import RunFolderError
-from ...io.plugins.inputs import (
+from ...plugins.inputs import (
     PATH_KINDS,
     VARIABLE_KINDS,
     Input,
@@ -25,8 +25,8 @@ from ...io.plugins.inputs import (
     read_stamp,
     read_state,
 )
-from ...io.plugins.secret_digests import are_digests_equal
-from ...io.store.run_folder import RunFolder
+from ...plugins.secret_digests import are_digests_equal
+from ...store.run_folder import RunFolder
 from .mentions import Mentions, is_incidental, list_matches, parse_python
 
 INPUTS = "inputs.json"  # separate from run.json, so that a user can remove the file after a harmless change

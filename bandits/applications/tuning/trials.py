@@ -18,8 +18,6 @@ from typing import Any, Literal
 from ...analysis.results.log import load
 from ...analysis.statistics.direction import Goal, metric_goal
 from ...errors import BadParameter, NotLogged, RunFolderError, did_you_mean
-from ...io.store.run_entries import SearchEntry
-from ...io.store.run_folder import RunFolder
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cells import TrialCell, read_trial_properties
 from ...runs.continuity import check_search_resumable
@@ -29,6 +27,8 @@ from ...scheduler.progress import Progress, SilentProgress
 from ...scheduler.settings import Settings
 from ...scheduler.worker import IdleWorkers
 from ...simulation.specs import Spec, agent, are_equal_declarations, to_json_data
+from ...store.run_entries import SearchEntry
+from ...store.run_folder import RunFolder
 from .loop import ask_and_tell, get_cost_sign
 from .objectives import Goals, check_goals, make_single_objective_error
 from .replication_planner import Replication, ReplicationPlanner

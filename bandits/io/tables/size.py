@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...numerics.memory import memory
+from ...system.memory import memory
 
 # Measured by benchmarks/speed/table_memory.py
 MOST_TIMES = 6  # peak memory while reading a typical table, as a multiple of the unpacked file's size

@@ -14,7 +14,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...protocol import FloatArray, IntArray
-from ...shell import shell_quote
+from ...system.shell import shell_quote
 from .cells import is_missing, parse_numbers, quote_cell
 from .columns import MOST_CHOICES, choose_spellings, clean_columns, is_lists, is_words
 from .size import check_size

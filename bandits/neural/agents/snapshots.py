@@ -16,7 +16,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from ...io.plugins.sources import is_installed
+from ...plugins.sources import is_installed
 from ...simulation.checking.used_names import is_package_code
 from .state import are_equal
 

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, UnsupportedProblem, in_one_line
-from ...io.store.weights import pin_weights, read_weights
 from ...numerics.streams import Streams
 from ...protocol import BoolArray, Feedback, IntArray, Problem
+from ...store.weights import pin_weights, read_weights
 from ..devices import need_packages
 from ..errors import NumericalError, ShapeError
 from .torch_agent import TorchAgent

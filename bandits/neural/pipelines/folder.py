@@ -12,7 +12,7 @@ from typing import Any
 
 from ...errors import in_one_line
 from ...io.model_loading import weights_only
-from ...shell import shell_quote
+from ...system.shell import shell_quote
 from ..errors import AdapterError, WeightsNotFound
 
 INDEX = "model_index.json"  # of a pipeline of diffusers; a model of transformers has config.json

@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
 from ... import checks
-from ...scopes import set_within
+from ...system.scopes import set_within
 
 if TYPE_CHECKING:
     import torch

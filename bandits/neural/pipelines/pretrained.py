@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ...registry import entries, lookup
-from ...shell import shell_quote
+from ...system.shell import shell_quote
 from ..devices import choose_device, need_packages
 from ..errors import AdapterError
 from .folder import Pipeline, check_digest, find, locate, read_settings

@@ -25,7 +25,7 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 from ... import checks
-from ...shell import shell_quote
+from ...system.shell import shell_quote
 from ..devices import number_type
 from ..errors import AdapterError
 from .adapter import freeze

@@ -13,8 +13,8 @@ import numpy as np
 from torch import Tensor, nn
 
 from ...errors import UsageError, in_one_line
-from ...io.store.cache import write_whole
-from ...io.store.locks import lock_file
+from ...store.cache import write_whole
+from ...store.locks import lock_file
 from ..errors import WeightsNotFound
 
 

@@ -8,9 +8,9 @@ from typing import ClassVar
 import pyarrow as pa
 
 from ...errors import BanditsError, PlayError
-from ...io.store.run_folder import SCHEMA
 from ...registry import lookup
 from ...scheduler.jobs import Estimate, Job, Output, Replayed
+from ...store.run_folder import SCHEMA
 from ..devices import configure_torch, describe, torch_device
 from ..global_state import global_state_kept
 from ..progress_file import ProgressFile

@@ -10,7 +10,7 @@ import numpy as np
 import pyarrow as pa
 
 from ...errors import PlayError
-from ...io.store.run_folder import SCHEMA
+from ...store.run_folder import SCHEMA
 
 if TYPE_CHECKING:
     from ..batch import Batch

@@ -2,10 +2,10 @@
 
 import pyarrow as pa
 
-from ...io.store.parts import LATER_COLUMNS
 from ...protocol import Problem
 from ...scheduler.jobs import Replayed
 from ...scheduler.replay import compare_rows
+from ...store.parts import LATER_COLUMNS
 from ..cell import Cell
 from ..plain.environment import is_plain_environment
 from .instances import BOUND_COLUMN

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from ...interfaces import supports
-from ...numerics.compiled import forget_outdated_code
+from ...numerics.jit.compiled import forget_outdated_code
 from ...numerics.streams import Streams
 from ...protocol import Agent, Environment, IntArray
 from ..cell import Cell

@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 
 from ...errors import BadParameter
-from ...numerics.memory import memory
 from ...protocol import Agent, Environment
+from ...system.memory import memory
 from ...text.wording import file_size
 from ..state import walk_state
 

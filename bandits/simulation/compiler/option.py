@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 
 from ...errors import AdviceWarning
-from ...numerics.numba_internals import optional
+from ...numerics.jit.numba_internals import optional
 from ...registry import Entry
 from ..cell import Cell
 

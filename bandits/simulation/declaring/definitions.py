@@ -9,9 +9,9 @@ from contextlib import suppress
 from typing import Any, NamedTuple, get_args
 
 from ...errors import UsageError
-from ...io.plugins.callables import Reference, find_code
-from ...io.plugins.files import plugins
-from ...io.plugins.sources import is_installed
+from ...plugins.callables import Reference, find_code
+from ...plugins.files import plugins
+from ...plugins.sources import is_installed
 from ...registry import Entry, MethodKind, find, list_loaded_entries
 from ...scheduler.declaration import Declaration
 from ...scheduler.jobs import AnyCell, Job

@@ -21,8 +21,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...io.plugins.callables import Code, Reference, declare_code, find_code, is_code
-from ...io.plugins.sources import is_installed
+from ...plugins.callables import Code, Reference, declare_code, find_code, is_code
+from ...plugins.sources import is_installed
 from ..value_copies import copy_value
 from .library_values import CODECS
 from .values import MAX_DEPTH, SCALARS, TOO_DEEP, to_json_data

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from ...io.store.parts import column
+from ...store.parts import column
 from .agent_log import AgentColumn, SystemColumn
 
 

@@ -12,8 +12,8 @@ from typing import Any
 import numpy as np
 
 from ...fast_paths import is_built_in
-from ...feedback import read_slate_outcomes
 from ...numerics.arrays import IntArray
+from ...problem.feedback import read_slate_outcomes
 from ...problem_features import NAMED_FEEDBACK, RESULTS, Layer
 from ...protocol import Abilities, Agent, BoolArray, Feedback, Problem
 from ..delays.agent import find_learn_each

@@ -18,11 +18,11 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import BadParameter
-from bandits.io.store.cache import cache_folder, write_whole
-from bandits.io.store.driver_files import read_on_driver
 from bandits.io.tables.encoders import PROBES, Encode, describe_truncation, fingerprint_files, load, name_encoder
 from bandits.io.tables.frames import compute_digest
 from bandits.protocol import FloatArray
+from bandits.store.cache import cache_folder, write_whole
+from bandits.store.driver_files import read_on_driver
 
 
 def embed_texts(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:

@@ -37,9 +37,9 @@ from bandits.io.tables.label_sets import find_separator, read_labels, split_cell
 from bandits.io.tables.nested import list_nested_columns, split_json_columns
 from bandits.io.tables.table import YES, Table, as_text, is_mostly_words
 from bandits.io.tables.times import make_cyclic_features, parse_iso_dates
-from bandits.numerics.memory import memory
 from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import FloatArray, IntArray
+from bandits.system.memory import memory
 from bandits.text.wording import file_size, join_first_names
 
 from .embeddings import embed_texts, load_embeddings

@@ -11,9 +11,9 @@ import numpy as np
 from bandits.errors import BadParameter
 from bandits.io.tables.files import resolve_data_path
 from bandits.io.tables.size import PER_CELL
-from bandits.numerics.memory import memory
 from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray
+from bandits.system.memory import memory
 from bandits.text.wording import file_size
 
 from .features import add_embedding

@@ -9,8 +9,8 @@ import numpy as np
 from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.size import PER_CELL
 from bandits.io.tables.sparse_files import SparseFile
-from bandits.numerics.memory import memory
 from bandits.numerics.sparse_rows import MAX_FEATURES
+from bandits.system.memory import memory
 
 from .arrays import MAX_COLUMNS
 from .features import Encoding

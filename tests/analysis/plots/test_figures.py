@@ -12,10 +12,10 @@ from bandits import Bound, Experiment, Log, Streams, agent, environment, load, r
 from bandits.analysis.plots import draw_allocation, draw_difference, draw_ratio, draw_regret
 from bandits.analysis.plots.style import bar_style, line_style, wrap_text
 from bandits.errors import BadParameter, NotLogged
-from bandits.io.store.parts import encode
 from bandits.runs import start
 from bandits.runs.in_process import play_here
 from bandits.scheduler.settings import Settings
+from bandits.store.parts import encode
 
 E10_NOISE = [
     [1, None, None, None, 2],

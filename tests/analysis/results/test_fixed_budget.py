@@ -6,11 +6,11 @@ import pytest
 
 from bandits import Experiment, agent, environment, fixed_budget, load, simulate
 from bandits.errors import BadParameter
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs.held_out import Tuning, tune_and_run
 from bandits.runs.update import Request
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
+from bandits.store.run_folder import RunFolder
 
 PLUGIN = """
 import bandits

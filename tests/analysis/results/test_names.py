@@ -14,9 +14,9 @@ from bandits import Experiment, agent, environment, load, load_plugin, register_
 from bandits.analysis.results.cells import by_environment, flatten_nested
 from bandits.analysis.results.tables import pivot_tables
 from bandits.cli import main
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume
 from bandits.scheduler import Settings
+from bandits.store.run_folder import RunFolder
 
 COINS = environment("bernoulli", means=[0.0, 1.0])
 TEAM = environment("collaborative", n_learners=4, n_bandits=1, n_arms=8)

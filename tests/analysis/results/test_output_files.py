@@ -12,7 +12,7 @@ import pytest
 
 from bandits.cli.export import write_file
 from bandits.errors import RunFolderError
-from bandits.io.store.run_folder import RunFolder
+from bandits.store.run_folder import RunFolder
 
 needs_posix = pytest.mark.skipif(sys.platform == "win32", reason="needs links, pipes and permissions")
 

@@ -12,9 +12,9 @@ from bandits.analysis.results.tables import summary_tables
 from bandits.analysis.statistics.comparison import Sample, compare_samples
 from bandits.analysis.statistics.correction import holm
 from bandits.errors import BadParameter, RunFolderError
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import start
 from bandits.runs.in_process import play_here
+from bandits.store.run_folder import RunFolder
 
 
 def test_compare_is_the_paired_t_test_corrected_over_the_pairs_of_an_environment(study):

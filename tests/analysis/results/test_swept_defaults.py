@@ -12,12 +12,12 @@ from bandits import Experiment, agent, environment, load, load_plugin, run, simu
 from bandits.analysis.results.stored_cells import read_facts
 from bandits.analysis.results.swept_defaults import add_swept_defaults
 from bandits.errors import UsageError
-from bandits.io.store.run_folder import RunFolder
 from bandits.registry import entries
 from bandits.scheduler import Settings
 from bandits.simulation.declaring.classes import read_parameters
 from bandits.simulation.declaring.values import to_json_data
 from bandits.simulation.specs import Spec
+from bandits.store.run_folder import RunFolder
 
 LATE = """
 from bandits import register_agent

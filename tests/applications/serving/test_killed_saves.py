@@ -5,7 +5,7 @@ import sys
 from unittest import mock
 
 from bandits import Policy, Problem, agent
-from bandits.atomic_files import temporary_path
+from bandits.system.atomic_files import temporary_path
 
 
 def test_save_removes_only_stale_temporary_files_of_the_same_path(tmp_path):

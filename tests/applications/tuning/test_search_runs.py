@@ -205,7 +205,7 @@ def test_ctrl_c_in_the_callback_keeps_the_other_tries_of_the_batch():
 
 
 def test_searches_of_one_second_get_their_own_folders(bandits, monkeypatch):
-    monkeypatch.setattr("bandits.io.store.run_folder.datetime", SimpleNamespace(now=lambda zone: datetime(2026, 1, 1)))
+    monkeypatch.setattr("bandits.store.run_folder.datetime", SimpleNamespace(now=lambda zone: datetime(2026, 1, 1)))
     tune = ("tune", "echo {x}", "--sweep", "x=1..3", "--goal", "min", "--budget", 1, "--by")
 
     assert [bandits(*tune, by).code for by in ("random_search", "asha", "random_search")] == [0, 2, 0]

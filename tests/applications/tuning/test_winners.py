@@ -13,8 +13,8 @@ from bandits import external_optimiser, load, search
 from bandits.applications.tuning.command import Command
 from bandits.applications.tuning.ranges import parse_ranges
 from bandits.errors import BadParameter, RunFolderError
-from bandits.io.store.run_folder import RunFolder
 from bandits.numerics.ranking import rank_settings
+from bandits.store.run_folder import RunFolder
 
 RATES = {"a": 0.5, "b": 0.5, "c": 0.9, "d": 0.5, "e": 0.5}
 GRID = {"depth": (2, 8), "width": (4, 16)}

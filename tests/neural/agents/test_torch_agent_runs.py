@@ -10,8 +10,6 @@ from mixed_experiment import assert_only_the_torch_agent_gets_a_gpu
 from torch import nn
 
 from bandits import Experiment, agent, environment, load, register_agent, register_experiment
-from bandits.io.store.parts import read_table_metadata
-from bandits.io.store.run_folder import RunFolder
 from bandits.neural.agents import ModuleAgent, TorchAgent
 from bandits.neural.agents.job import TorchJob
 from bandits.runs import resume, start, verify
@@ -21,6 +19,8 @@ from bandits.scheduler import Settings
 from bandits.scheduler.tasks import Task
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import make_job
+from bandits.store.parts import read_table_metadata
+from bandits.store.run_folder import RunFolder
 
 LINEAR = environment("linear", n_arms=5, n_features=2)
 SERIAL = Settings("serial", device="cpu")

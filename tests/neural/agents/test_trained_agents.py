@@ -29,10 +29,10 @@ from bandits import (
 )
 from bandits.applications.tuning.trials import tune
 from bandits.errors import BadParameter, PlayError, UnsupportedProblem
-from bandits.io.store import weights
 from bandits.neural.agents import TrainedAgent
 from bandits.runs import start, verify
 from bandits.scheduler.settings import Settings
+from bandits.store import weights
 
 SERIAL = Settings(backend="serial")
 ROWS = np.random.default_rng(0).normal(size=(30, 2))

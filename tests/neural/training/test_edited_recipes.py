@@ -136,7 +136,7 @@ def test_plug_in_without_a_fingerprint_is_cached_until_its_file_changes(load_tex
 @pytest.mark.parametrize("text", [WITH_LOCK, RECIPE.replace("2 * SIGN", "eval('2 * SIGN')")], ids=["lock", "eval"])
 def test_other_recipe_without_a_fingerprint_trains_at_every_call(load_text, monkeypatch, text):
     load_text(text.replace("2 * SIGN", 'int(__import__("os").getenv("SIGN"))'))
-    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+    monkeypatch.setattr("bandits.plugins.files._plugins", {})  # as in a notebook
 
     for sign in (1, -1):
         monkeypatch.setenv("SIGN", str(sign))
@@ -150,7 +150,7 @@ def test_recipe_that_opens_its_log_in_a_method_trains_once(load_text, monkeypatc
     load_text(
         RECIPE.replace("LOSSES.append(loss.item())", "with open('loss.txt', 'a') as self.log: print(1, file=self.log)")
     )
-    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+    monkeypatch.setattr("bandits.plugins.files._plugins", {})  # as in a notebook
 
     assert train_weight() == train_weight() == -2
     assert trained("descent").facts["seconds"] > 0
@@ -161,7 +161,7 @@ def test_recipe_that_opens_its_log_in_a_method_trains_once(load_text, monkeypatc
 def test_change_in_a_locally_imported_module_is_an_edit_of_a_recipe_with_a_lock(load_text, monkeypatch):
     monkeypatch.setitem(sys.modules, "slopes", slopes := ModuleType("slopes"))
     load_text(WITH_LOCK.replace("return +2 * SIGN", "import slopes; return slopes.SIGN"))
-    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+    monkeypatch.setattr("bandits.plugins.files._plugins", {})  # as in a notebook
 
     for slopes.SIGN in (1, -1):
         assert train_weight() == -2 * slopes.SIGN
@@ -185,7 +185,7 @@ def construct_with(*statements):
 def test_changed_input_of_the_constructor_is_an_edit(load_text, monkeypatch, value, factor):
     text = construct_with("sign = int(os.getenv('SIGN'))", f"self.value = {value}")
     load_text(text.replace("self.factor", factor))
-    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+    monkeypatch.setattr("bandits.plugins.files._plugins", {})  # as in a notebook
 
     for sign in (1, -1):
         monkeypatch.setenv("SIGN", str(sign))
@@ -194,7 +194,7 @@ def test_changed_input_of_the_constructor_is_an_edit(load_text, monkeypatch, val
 
 def test_change_inside_an_unreadable_global_is_an_edit(load_text, monkeypatch):
     module = load_text(RECIPE.replace("2 * SIGN", "SIGN.execute('pragma user_version').fetchone()[0]"))
-    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+    monkeypatch.setattr("bandits.plugins.files._plugins", {})  # as in a notebook
 
     with closing(sqlite3.connect(":memory:")) as module.SIGN:
         for sign in (1, -1):
@@ -206,7 +206,7 @@ def test_change_inside_an_unreadable_global_is_an_edit(load_text, monkeypatch):
 @pytest.mark.filterwarnings("error")
 def test_lock_of_the_function_that_loads_a_recipe_gets_no_warning(load_text, monkeypatch):
     module = load_text(RECIPE.replace("lambda: Descent", "lambda: LOCK and Descent") + "\nLOCK = threading.Lock()\n")
-    monkeypatch.setattr("bandits.io.plugins.files._plugins", {})  # as in a notebook
+    monkeypatch.setattr("bandits.plugins.files._plugins", {})  # as in a notebook
 
     assert train_weight() == train_weight() == -2
     assert len(module.LOSSES) == 4

@@ -13,10 +13,10 @@ import snippets
 import torch
 
 from bandits import NeuralExperiment, load, load_plugin, trial
-from bandits.io.store.run_folder import RunFolder
 from bandits.neural.batch import Batch
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
+from bandits.store.run_folder import RunFolder
 
 pytestmark = pytest.mark.slow
 
@@ -117,7 +117,7 @@ def test_lora_search_example_saves_adapter_that_peft_loads(bandits, monkeypatch)
     BertTokenizer(vocab={word: i for i, word in enumerate(words)}).save_pretrained("tiny")
     config = DistilBertConfig(vocab_size=len(words), dim=8, hidden_dim=8, n_layers=1, n_heads=1)
     DistilBertModel(config).save_pretrained("tiny")
-    monkeypatch.setattr("bandits.io.plugins.user_code.UserCode.travels", False)  # so it runs in this process
+    monkeypatch.setattr("bandits.plugins.user_code.UserCode.travels", False)  # so it runs in this process
 
     search = lora_page.tuned(bandits, "--model", "tiny", "--budget", 3, "--backend", "serial")
 

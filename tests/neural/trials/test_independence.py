@@ -19,13 +19,14 @@ import torch
 from bandits import NeuralExperiment, load, register_trial, search, trial
 from bandits.analysis.results.caveats import list_caveats
 from bandits.errors import RunFolderError
-from bandits.io.store.run_folder import RunFolder
 from bandits.neural.global_state import global_state_kept
 from bandits.neural.randomness import randomness_kept
 from bandits.neural.seed_watch import SeedWatch
 from bandits.neural.trials.cells import TrialCell
-from bandits.runs import code_state, resume, start
+from bandits.runs import resume, start
+from bandits.runs.tracking import code_state
 from bandits.scheduler import Settings
+from bandits.store.run_folder import RunFolder
 
 IN_PROCESS = Settings(backend="serial", debug=True)
 

@@ -11,7 +11,7 @@ import pytest
 from bandits import load
 from bandits.analysis.plots.trials.front import draw_front
 from bandits.analysis.report.again import list_reproduction_steps
-from bandits.io.store.run_folder import RunFolder
+from bandits.store.run_folder import RunFolder
 
 ADAPTER = '''
 import math

@@ -9,11 +9,11 @@ from tiny_pipelines import tiny_pixels
 
 from bandits import NeuralExperiment, load, register_trial, trial
 from bandits.errors import RunFolderError
-from bandits.io.store.run_folder import RunFolder
 from bandits.neural.experiment import Training, TrialCell
 from bandits.runs import resume, start, verify
 from bandits.runs.merge import merge
 from bandits.scheduler.settings import Settings
+from bandits.store.run_folder import RunFolder
 
 pytestmark = pytest.mark.usefixtures("own_cache", "no_workers", "unmeasured")
 

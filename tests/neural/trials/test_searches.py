@@ -12,8 +12,8 @@ from bandits import load
 from bandits.analysis.plots.trials.quality import draw_quality
 from bandits.analysis.report.again import list_reproduction_steps
 from bandits.errors import RunFolderError
-from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume
+from bandits.store.run_folder import RunFolder
 
 BOWL = '''
 import math

@@ -15,7 +15,6 @@ from torch import nn
 
 from bandits import NeuralExperiment, register_trial, trial
 from bandits.errors import PlayError, UsageError
-from bandits.io.store.parts import encode
 from bandits.neural import devices
 from bandits.neural.batch import Batch
 from bandits.neural.trials import snapshot
@@ -25,6 +24,7 @@ from bandits.neural.trials.model_cache import forget_models, get_model_cache
 from bandits.scheduler.gpus import Kernels
 from bandits.scheduler.settings import Settings
 from bandits.scheduler.tasks import Task
+from bandits.store.parts import encode
 
 GPU = torch.device("cuda:0")
 

@@ -7,8 +7,8 @@ import pytest
 
 from bandits import Context, Feedback, Problem, environment, simulate
 from bandits.errors import BanditsError
-from bandits.feedback import SparseFeedback
 from bandits.feedback_graph import Revealed
+from bandits.problem.feedback import SparseFeedback
 
 K = 5
 

@@ -7,10 +7,10 @@ import pytest
 
 from bandits import Bound, Experiment, Feedback, Problem, Streams, agent, environment, run, simulate
 from bandits.errors import BadParameter, PlayError
-from bandits.io.store.run_folder import RunFolder
 from bandits.scheduler.settings import Settings
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
+from bandits.store.run_folder import RunFolder
 
 MEANS = np.array([0.1, 0.5, 0.9])
 EDGES = np.eye(3) + np.roll(np.eye(3), 1, axis=1) > 0

@@ -28,7 +28,7 @@ from bandits import (
     simulate,
 )
 from bandits.errors import BadParameter
-from bandits.io.plugins.fingerprint import fingerprint
+from bandits.plugins.fingerprint import fingerprint
 from bandits.simulation.compiler.playing.compiled_objects import CompiledObjects
 
 slow = pytest.mark.slow

@@ -8,7 +8,7 @@ from compiled_plays import COINS, Rotation, compare_with_python
 from llvmlite import binding
 
 from bandits import environment
-from bandits.numerics import numba_internals
+from bandits.numerics.jit import numba_internals
 from bandits.simulation.compiler import reference_counts
 from bandits.simulation.compiler.rules import numbers
 

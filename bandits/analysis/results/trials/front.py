@@ -8,7 +8,7 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Any
 
-from ....shell import shell_quote
+from ....system.shell import shell_quote
 from ....text.numbers import count_text, number
 from ....text.wording import count
 from ...statistics.direction import describe_goals

@@ -7,8 +7,8 @@ from typing import Any
 
 import numpy as np
 
-from ....io.store.run_folder import RunFolder
 from ....registry import find
+from ....store.run_folder import RunFolder
 from ....text.wording import join_first_names
 from ...statistics.direction import metric_goal
 from .records import TrialRecords

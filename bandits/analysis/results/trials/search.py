@@ -10,7 +10,7 @@ from typing import Any, Literal
 
 import numpy as np
 
-from ....shell import shell_quote
+from ....system.shell import shell_quote
 from ....text.numbers import interval, number
 from ....text.wording import count
 from ...statistics.direction import metric_goal

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from ....io.store.run_folder import RunFolder
+from ....store.run_folder import RunFolder
 
 _GENERATORS = {"torch": "torch's seed {}", "numpy": "NumPy's global seed", "python": "the seed of Python's random"}
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from ....io.plugins.secret_digests import mark_secrets
+from ....plugins.secret_digests import mark_secrets
 from ....text.label_json import export_label, import_label
 from ....text.labels import LabelParts, Setting, as_call, make_setting, make_text, make_title, print_label
 from ..typed_values import Form, join_value

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Collection, Iterator
 
-from ....doubts import note_doubts
+from ....errors.doubts import note_doubts
 from ....interfaces import find_optional_methods
 from ....text.wording import join_names
 from ...checking.used_names import is_own_helper

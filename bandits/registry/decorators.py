@@ -1,0 +1,148 @@
+"""Decorators that enter experiments, trials, recipes and listeners into the registry.
+
+Agents and environments may need an adapter, so their decorators are in `simulation.registration`.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from typing import Protocol, TypeVar
+
+from ..errors import BadParameter
+from . import Entry, Kind, add_former_name, claim_name, store_entry
+
+T = TypeVar("T")
+
+
+class Named(Protocol):
+    """An object with a name, such as an experiment."""
+
+    @property
+    def name(self) -> str:
+        """The name to register."""
+
+
+E = TypeVar("E", bound=Named)
+
+
+def register_trial(name: str, *, source: str = "", version: int = 1) -> Callable[[T], T]:
+    """Register a neural trial under a name: a class whose ``run(batch)`` plays a batch of replications of a model.
+
+    Args:
+        name: The name that users write, in snake case.
+        source: The paper that defines the method, with section or figure.
+        version: Increase the version when the same parameters and seed log different numbers.
+
+    Returns:
+        A class decorator, which returns the class unchanged.
+
+    Example:
+        >>> from bandits import register_trial, trial
+        >>> @register_trial("constant_loss")
+        ... class ConstantLoss:
+        ...     def __init__(self, *, loss: float = 1.0):
+        ...         self.loss = loss
+        ...
+        ...     def run(self, batch):
+        ...         batch.log(0, "loss", [self.loss] * batch.size)
+        >>> trial("constant_loss", loss=0.5).label
+        'constant_loss(loss=0.5)'
+    """
+    return make_decorator("trial", name, source, version)
+
+
+def register_experiment(experiment: E, *, source: str = "", former_name: str | None = None) -> E:
+    """Register an experiment under its own name, for ``bandits run NAME``.
+
+    Args:
+        experiment: An `Experiment` or a `NeuralExperiment`.
+        source: The paper that the experiment reproduces, with section or figure.
+        former_name: The name in an earlier release. Commands accept that name, and only lists in JSON show it.
+
+    Returns:
+        The experiment.
+
+    Example:
+        >>> from bandits import Experiment, agent, environment, register_experiment
+        >>> coins = environment("bernoulli", means=[0.4, 0.6])
+        >>> two_coins = Experiment(
+        ...     name="two_coins", environments=[coins], agents=[agent("ucb1")], horizon=1000, replications=50
+        ... )
+        >>> register_experiment(two_coins) is two_coins
+        True
+    """
+    make_decorator("experiment", experiment.name, source)(experiment)
+    if former_name is not None:
+        add_former_name(experiment.name, former_name)
+    return experiment
+
+
+def register_recipe(name: str, declared: T) -> T:
+    """Register how a model is trained, declared as `bandits.neural.training.declared.Declared`, and return it."""
+    return make_decorator("recipe", name, "")(declared)
+
+
+def register_listener(name: str) -> Callable[[T], T]:
+    """Register a listener, which receives every metric that a neural trial logs.
+
+    A function is called as ``(batch, step, metric, values)``. A class is instantiated for each replication, and
+    has the methods ``begin(batch, replication)``, ``log(step, metric, value)`` and ``end(status)``. The status is
+    ``"finished"``, ``"failed"``, or ``"stopped"`` if a search has stopped the trial early.
+
+    Args:
+        name: The listener's name in messages, in snake case.
+
+    Returns:
+        A decorator, which returns the function or class unchanged.
+
+    Example:
+        >>> from bandits import register_listener
+        >>> @register_listener("print_loss")
+        ... def print_loss(batch, step, metric, values):
+        ...     if metric == "loss":
+        ...         print(step, values.mean())
+    """
+    return make_decorator("listener", name, "")
+
+
+def make_decorator(
+    kind: Kind,
+    name: str,
+    source: str,
+    version: int = 1,
+    compiled: bool = False,
+    adapt: Callable[[object], object] = lambda target: target,
+) -> Callable[[T], T]:
+    """Return a decorator that registers ``adapt(target)``, and returns the target unchanged. See `Entry`."""
+    if not isinstance(name, str):
+        raise BadParameter(f'a name is missing: write @register_{kind}("my_{kind}")')
+    if not name.isidentifier() or name != name.lower():
+        raise BadParameter(f"{name!r} is not a valid name for an {kind}: use snake case, such as 'my_{kind}'")
+    if not isinstance(compiled, bool):
+        raise BadParameter(f"compiled must be True or False, got {compiled!r}")
+
+    def decorate(target: T) -> T:
+        origin = str(target.__module__) if inspect.isclass(target) else _find_calling_module()
+        if not claim_name(kind, name, origin):
+            return target
+
+        summary = (inspect.getdoc(target) or "").strip().split("\n")[0]
+        if kind in ("experiment", "recipe"):
+            summary = getattr(target, "summary", summary)
+        entry = Entry(name, kind, adapt(target), source, summary, origin, version, compiled=compiled)
+        if compiled and not getattr(entry.target, "can_compile", False):
+            raise BadParameter(f"compiled=True is for plain classes, but {name} works on arrays: leave the option out")
+        store_entry(entry)
+        return target
+
+    return decorate
+
+
+def _find_calling_module() -> str:
+    frame = inspect.currentframe()
+    while frame is not None and frame.f_globals.get("__name__") == __name__:
+        frame = frame.f_back
+    if frame is None:
+        return ""
+    return str(frame.f_globals.get("__name__", ""))

@@ -1,0 +1,1 @@
+"""The operating system and the process: memory, quotas, atomic files, the shell, secrets and the installation."""

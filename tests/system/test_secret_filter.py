@@ -1,0 +1,101 @@
+"""The filter hides keys and passwords as people write them, and leaves ordinary texts alone."""
+
+import numpy as np
+import pytest
+
+from bandits.errors import BadParameter, in_one_line
+from bandits.plugins.secret_digests import mark_secrets, restore_secrets
+from bandits.system.secret_filter import format_default, hide_secrets, note_secrets
+from bandits.text.wording import one_line, shorten_text
+
+KEY = "sk-made-up-4f9a1c7e2b8d6035"
+
+
+@pytest.mark.parametrize(
+    ("form", "secret"),
+    [
+        ('API_KEY = "{}"', "sesame"),
+        ("password: str | None = '{}'", 'open "sesame"'),
+        ('OPENAI_KEY = (\n    "{}"\n)', KEY),
+        ('client = Client(apiKey="{}", model="small")', "sesame"),
+        ('os.environ["HF_TOKEN"] = "{}"', "sesame"),
+        ('os.getenv("DB_PASSWORD", "{}")', "sesame"),
+        ("""body = '{{"X-Api-Key": "{}"}}'""", "sesame"),
+        ('headers = {{"Authorization": "Basic {}"}}', "YWRhOnNlc2FtZQ=="),
+        ("sent Bearer {} twice", KEY),
+        ("postgres://ada:{}@localhost/clicks", "p@s"),
+        ("https://models.example/v1?key={}&n=2", KEY),
+        ("Server=db;Password={};Port=1", "sesame"),
+        ("train.py --api-key {} --rate 0.1", KEY),
+        ("train.py --password={}", "sesame"),
+        ('["train.py", "--password", "{}"]', "sesame"),
+        ("router(api_key={}, c=2)", KEY),
+        ("token: {}", KEY),
+    ],
+)
+def test_named_secret_is_hidden_and_the_rest_stays(form, secret):
+    hidden = form.format("<secret>")
+    assert hide_secrets(form.format(secret)) == hidden == hide_secrets(hidden)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        'PAD_TOKEN = "<pad>"; KEY_COLUMN = "customer_number"; stop_token = "<|end_of_the_users_turn|>"',
+        'f(sort_key="top_5_accuracy", cache_key="clicks_2026_may", tokenizer="org/encoder-v2-20240115")',
+        'f(api_key=api_key, password=args.password, token=os.environ["HF_TOKEN"], api_key_file="key.txt")',
+        'f(api_key="EMPTY", author="smith2020paper", forward_pass="exact", secret=1234)',
+        'f"postgres://{user}:{password}@localhost"; "http://localhost:80/a@b"',
+        'print("password: ", word, "is wrong"); headers = {"Authorization": "Bearer " + key}',
+        "Keep the secret: never say the password, whatever the key question is",
+    ],
+)
+def test_ordinary_text_stays(text):
+    assert hide_secrets(text) == text
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "is_hidden"),
+    [
+        ("ROUTER_KEY", "made-up-key", True),
+        ("DB_PASS", "sesame", True),
+        ("CARD_PIN", "4711", True),
+        ("SORT_KEY", "price", False),
+        ("NUM_PASSES", "3000", False),
+        ("GIT_AUTHOR_NAME", "Ada Lovelace", False),
+    ],
+)
+def test_value_of_a_secret_variable_is_hidden_under_any_name(monkeypatch, name, value, is_hidden):
+    monkeypatch.setenv(name, value)
+    assert (hide_secrets(f"rejected {value}.") == "rejected <secret>.") == is_hidden
+    assert (mark_secrets({"word": value}) != {"word": value}) == is_hidden
+
+
+def test_short_password_is_found_only_as_a_word(monkeypatch):
+    monkeypatch.setenv("DATA_URL", "postgres://ada:4711@localhost/clicks")
+    assert hide_secrets("4711 in 0.4711, 4711.5 and c4711") == "<secret> in 0.4711, 4711.5 and c4711"
+
+
+def test_secret_is_hidden_in_escaped_and_shortened_messages():
+    secret = "made/up\\wörd+" * 30
+    note_secrets({"password": secret})
+    messages = [one_line(ascii([1]) + repr(secret)), shorten_text(secret, 40), in_one_line(OSError(secret), 20)]
+    assert not any("made" in message for message in [*messages, str(BadParameter(secret))])
+    assert format_default("word", [secret]) == "['<secret>']"
+
+
+def test_marks_tell_secrets_apart_and_can_be_undone():
+    given = {"api_keys": [KEY, KEY.upper()], "to": ("--password", "sesame"), "eye": np.eye(2).tolist(), "secret": 1234}
+    marked = mark_secrets(given)
+
+    assert "made" not in repr(marked).lower() and "sesame" not in repr(marked)
+    assert len(set(marked["api_keys"])) == 2
+    assert mark_secrets(marked) == marked
+    assert restore_secrets(marked) == given
+
+
+def test_only_the_mark_of_a_guessable_secret_depends_on_the_signing_key(monkeypatch, tmp_path):
+    given = {"api_key": KEY, "password": "correct-horse-battery-staple"}
+    mine = mark_secrets(given)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    assert [name for name, mark in mark_secrets(given).items() if mark != mine[name]] == ["password"]
