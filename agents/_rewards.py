@@ -7,13 +7,13 @@ however wide. Agents with a reward model need the noise level: see `NoiseLevel`.
 from __future__ import annotations
 
 import math
-import warnings
 from copy import copy
 
 import numpy as np
 
 from bandits import checks
 from bandits.errors import NeedsUnitRewards, UnsupportedProblem
+from bandits.errors.doubts import add_doubt
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.simulation.cell import agent_gets_notes
 from bandits.text.recommendations import recommend
@@ -27,10 +27,9 @@ def build_reward_error(problem: Problem, needs: str, remedy: str = "") -> Unsupp
 def warn_of_unknown_scale(problem: Problem, agent: object, remedy: str = "pass scale=") -> None:
     """Warn if the problem gives no scale, so that the agent assumes the scale 1."""
     if problem.noise_sd is None and problem.reward_range is None and not agent_gets_notes.get():
-        warnings.warn(
+        add_doubt(
             f"{type(agent).__name__} assumes that rewards have the scale 1, got {_describe_rewards(problem)}, and "
-            f"may explore far too little or too much: {_suggest_remedy(problem, remedy)}",
-            stacklevel=1,
+            f"may explore far too little or too much: {_suggest_remedy(problem, remedy)}"
         )
 
 

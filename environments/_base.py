@@ -10,7 +10,7 @@ from typing import Any, ClassVar, ParamSpec
 import numpy as np
 from numpy.typing import ArrayLike
 
-from bandits.errors import warn_at_caller
+from bandits.errors.doubts import add_doubt
 from bandits.io.tables.files import add_digest
 from bandits.io.tables.frames import is_frame
 from bandits.protocol import Bound, FloatArray
@@ -45,7 +45,7 @@ class FromTable(BaseEnvironment):
 def warn_if_set(name: str, value: ArrayLike, default: float, condition: str, remedy: str) -> None:
     """Warn of a given parameter that has no effect. It is not refused, as other cells of a sweep may need it."""
     if name in given_names.get(()) or not np.array_equal(value, default):
-        warn_at_caller(f"{name} has no effect {condition}: {remedy}, or leave out {name}")
+        add_doubt(f"{name} has no effect {condition}: {remedy}, or leave out {name}")
 
 
 def infer_gaussian_rewards(cls: type, parameters: Mapping[str, Any]) -> dict[str, Any]:

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from bandits.errors.doubts import add_doubt
 from bandits.fast_paths import is_built_in
 from bandits.interfaces import SupportsMaskedUpdate, supports
 from bandits.numerics.global_generators import GlobalGenerators
@@ -94,10 +95,9 @@ def find_reason_to_refuse(learner: Spec, agent: Agent, problem: Problem, size: i
         return f"keeps the order of updates in '{_name_first(paths)}', as a window or a discount does. {_REMEDY}"
 
     if counters := {path for path in scalars if baseline.state[path] in (3 * _ROUNDS, 3 * _ROUNDS + 1)}:
-        warnings.warn(
+        add_doubt(
             f"'{_name_first(counters)}' of {learner.label} counts observations here, not rounds. For the round, take "
-            "the parameter t. If that count is meant, set learns_any_arm = True",
-            stacklevel=1,
+            "the parameter t. If that count is meant, set learns_any_arm = True"
         )
     return None
 

@@ -21,7 +21,7 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import checks, register_agent
-from bandits.errors import warn_at_caller
+from bandits.errors.doubts import add_doubt
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.streams import Streams
@@ -67,7 +67,7 @@ class UCBN(PooledUCB):
         np.maximum.at(largest, self.side.graph.seen, self.side.graph.sd)
         if (graph.sd > largest[graph.seen]).any():
             self._noise_may_rise = False
-            warn_at_caller("ucb_n explores too little, because an edge is noisier in some rounds: pass scale=")
+            add_doubt("ucb_n explores too little, because an edge is noisier in some rounds: pass scale=")
 
     def weigh_edges(self) -> FloatArray:
         """Return the weight ``scale^-2`` of each edge, (E,). An arm's weights are equal, so its mean is unweighted."""

@@ -11,12 +11,12 @@ References:
 from __future__ import annotations
 
 import math
-import warnings
 from typing import Any
 
 import numpy as np
 
 from bandits import Feedback, Problem, Streams, register_agent
+from bandits.errors.doubts import add_doubt
 from bandits.numerics.kernels import log
 from bandits.protocol import FloatArray, IntArray
 from bandits.simulation.cell import agent_gets_notes
@@ -77,9 +77,6 @@ def choose_scale(problem: Problem, scale: float | None) -> float | FloatArray:
         return np.full(problem.n_arms, problem.noise_sd)
 
     if problem.reward_range is None and not agent_gets_notes.get():  # a run has its own note on built-in agents
-        warnings.warn(
-            "UCB1NumPy assumes that rewards have the scale 1, but they are unbounded: pass scale=, or use rb_sda",
-            stacklevel=1,
-        )
+        add_doubt("UCB1NumPy assumes that rewards have the scale 1, but they are unbounded: pass scale=, or use rb_sda")
     low, high = problem.reward_range or (0.0, 1.0)
     return high - low

@@ -17,7 +17,7 @@ from typing import Any
 
 from ..system.scopes import set_within
 from ..system.secret_filter import hide_secrets
-from . import AdviceWarning
+from . import AdviceWarning, warn_at_caller
 from .warning_hooks import Notice, intercept_warnings
 
 _MAX_DOUBTS = 20  # per cell: a user's code may give a different warning in every round
@@ -26,6 +26,11 @@ _FILTERS = (("always", None, UserWarning, None, 0), ("default", _NAN, RuntimeWar
 
 _recorded: ContextVar[list[str]] = ContextVar("doubts")
 _is_opening: ContextVar[bool] = ContextVar("is_opening", default=False)
+
+
+def add_doubt(text: str) -> None:
+    """State a doubt about the result that is being computed. It is shown, and stored with that result."""
+    warn_at_caller(text)
 
 
 @contextmanager

@@ -9,7 +9,6 @@ from __future__ import annotations
 import multiprocessing
 import os
 import sys
-import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache, partial, reduce
@@ -17,6 +16,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ..errors.doubts import add_doubt
 from ..plugins.subprocesses import read_start_method
 from ..system.import_watch import watch_imports
 
@@ -61,10 +61,9 @@ def global_state_kept() -> Iterator[None]:
         if read_start_method() is None:  # merely creating a lock fixes the default method
             changes.pop(_START_METHOD, None)
         if changed := [name for name in changes if not name.startswith(_VARIABLE)]:
-            warnings.warn(
+            add_doubt(
                 f"importing {module} changes {changed[0]}, also for later trials of the process: import the module at "
-                "the top of your file, or move the change into a function",
-                stacklevel=1,
+                "the top of your file, or move the change into a function"
             )
         original.update(_read_settings() | original | changes)  # with the settings of a newly imported library
 

@@ -18,7 +18,6 @@ import multiprocessing
 import re
 import sys
 import threading
-import warnings
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from functools import cache
@@ -27,6 +26,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, Literal
 
 from ..errors import BadParameter, PluginError, UnknownName, with_user_line
+from ..errors.doubts import add_doubt
 from ..text.search import suggest
 
 if TYPE_CHECKING:
@@ -193,7 +193,7 @@ def warn_of_shadowing(kind: str, name: str) -> None:
     process = multiprocessing.current_process()
     if multiprocessing.parent_process() is None and not getattr(process, "_inheriting", False):
         advice = "Give yours another name to use both"
-        warnings.warn(f"your {kind} '{name}' replaces the built-in {kind} of that name. {advice}", stacklevel=3)
+        add_doubt(f"your {kind} '{name}' replaces the built-in {kind} of that name. {advice}")
 
 
 def _may_replace(kind: Kind, old: str, new: str) -> bool:

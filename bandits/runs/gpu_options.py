@@ -5,7 +5,8 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from ..errors import UsageError, warn_at_caller
+from ..errors import UsageError
+from ..errors.doubts import add_doubt
 from ..scheduler.declaration import Declaration
 from ..scheduler.settings import Settings
 
@@ -36,4 +37,4 @@ def warn_of_unused_gpus(experiment: Declaration, settings: Settings) -> None:
     else:
         return
     option = "--device cuda" if settings.device == "cuda" else "--gpus-per-job"
-    warn_at_caller(f"{option} reaches no cell, so all cells play on the CPU: {cause}")
+    add_doubt(f"{option} reaches no cell, so all cells play on the CPU: {cause}")

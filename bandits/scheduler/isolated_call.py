@@ -6,11 +6,11 @@ all code comes with the package, functions are called in this process, unless th
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable
 from typing import Any
 
 from ..errors import AdviceWarning, AssumptionWarning, PlayError
+from ..errors.doubts import add_doubt
 from ..plugins.user_code import NOTHING, UserCode, user_code
 from .assigned_gpus import NO_GPU
 from .calls import Call
@@ -109,7 +109,7 @@ class IsolatedCall:
 
         for notice in notices:
             if type(notice.message) in (UserWarning, AdviceWarning, AssumptionWarning):
-                warnings.warn(notice.message, stacklevel=3)
+                add_doubt(notice.message)
             else:
                 notice.show()
         if error is not None:

@@ -9,7 +9,7 @@ from datetime import timedelta
 from statistics import fmean, median
 from typing import Any, Protocol, TextIO
 
-from ..errors import warn_at_caller
+from ..errors.doubts import add_doubt
 from ..text import wording
 from ..text.terminal import rich_line, say
 
@@ -310,6 +310,6 @@ def bars_on_terminal(horizon: int | None = None) -> Progress:
 def say_or_warn(progress: Progress, text: str) -> None:
     """Show a line that a script must not miss: as a warning, if the script has no display."""
     if isinstance(progress, _ScriptProgress):
-        warn_at_caller(text)
+        add_doubt(text)
     else:
         progress.say(text)

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import re
 import unicodedata
-import warnings
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from ..errors.doubts import add_doubt
 from .wording import join_first_names
 
 _SPECIAL = {
@@ -84,10 +84,9 @@ def warn_of_replaced_letters(labels: Iterable[str]) -> None:
     letters = dict.fromkeys(unicodedata.normalize("NFC", " ".join(labels)))
     replacements = [f"'{letter}' as {latex_text(letter)}" for letter in letters if _is_replaced(letter)]
     if replacements:
-        warnings.warn(
+        add_doubt(
             f"LaTeX's default fonts lack some letters, so the table writes {join_first_names(replacements, 'and')}: "
-            "choose other labels with --label (in Python: relabel)",
-            stacklevel=3,
+            "choose other labels with --label (in Python: relabel)"
         )
 
 

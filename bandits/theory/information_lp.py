@@ -28,7 +28,6 @@ References:
 from __future__ import annotations
 
 import math
-import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -37,6 +36,7 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike
 
+from ..errors.doubts import add_doubt
 from ..feedback_graph import FeedbackGraph
 from ..labels.alignment import align
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
@@ -192,10 +192,9 @@ def warn_of_zeros(sigma: ArrayLike) -> None:
     """Warn of a noise matrix with zeros and no infinite entry, which is how an adjacency matrix looks."""
     sd = np.asarray(sigma, dtype=np.float64)
     if (sd == 0).any() and sd.any() and np.isfinite(sd).all():
-        warnings.warn(
+        add_doubt(
             "sigma has zeros and no inf, like an adjacency matrix, but 0 means an observation without noise. Write inf "
-            "where nothing is observed, or pass an adjacency matrix as the environment's graph.",
-            stacklevel=2,
+            "where nothing is observed, or pass an adjacency matrix as the environment's graph."
         )
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from bandits import checks
-from bandits.errors import warn_at_caller
+from bandits.errors.doubts import add_doubt
 from bandits.labels.alignment import align
 from bandits.labels.arrays import find_axes, has_dicts, has_labels
 from bandits.labels.axes import ARM, FEATURE, prefix_axis
@@ -111,7 +111,7 @@ def _warn_of_ignored_labels(of: Spec, path: str, values: Any) -> None:
     owner = lookup("environment", of.layers[len(outer_layers)].name).target
     shapes = prefix_axis(_BANDIT, get_axes(owner).get(name, "scalar"), _SHARED_AXES)
     if len(find_axes(values, shapes)) > 1:
-        warn_at_caller(
+        add_doubt(
             f"per_bandit['{path}'] has labels, but is read by position. Give the values of all bandits the order of "
             "the inner environment, and drop the labels with .to_numpy()."
         )

@@ -11,7 +11,7 @@ import inspect
 
 import numpy as np
 
-from bandits.errors import warn_at_caller
+from bandits.errors.doubts import add_doubt
 from bandits.fast_paths import is_built_in
 from bandits.protocol import Environment, Feedback, FloatArray, IntArray, method
 from bandits.simulation.memo import memoised
@@ -71,7 +71,7 @@ class InnerStep:
 
 @memoised  # once for all batches of a task
 def _warn_of_unread_change(of: Spec) -> None:
-    warn_at_caller(
+    add_doubt(
         f"step of {of.label} changes the reward, but graph_feedback reveals the rewards from outcomes, and an agent "
         "for side observations learns from these observations alone. If the agent should see the change, such as a "
         "fee, put it into outcomes"

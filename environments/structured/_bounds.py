@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import warnings
-
 import numpy as np
 
+from bandits.errors.doubts import add_doubt
 from bandits.fast_paths import has_user_methods
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.streams import Streams
@@ -66,7 +65,7 @@ class BatchBounds:
         bounds = [self._compute_lane_bound(lane) for lane in range(count)]
         violation = self._describe_violation(self._means[:, :count], self._streams.first)
         if violation and not self._describe_early_violation():
-            warnings.warn(violation, stacklevel=1)
+            add_doubt(violation)
         return np.array([np.nan if bound is None else bound.constant for bound in bounds])
 
     def explain_missing_bound(self) -> str | None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Mapping, Sequence
 from copy import deepcopy
 from pathlib import Path
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 from bandits.errors import BadParameter
+from bandits.errors.doubts import add_doubt
 from bandits.neural.methods.peft.retrainers import RetrainingTrial
 
 from ..language.reads_text import ReadsText
@@ -144,7 +144,7 @@ class MetaLoraText(ReadsText, RetrainingTrial):
         torch.manual_seed(batch.torch_seed)  # weights of the small transformer, adapters and the order of passages
         transformer, subjects = self._open(batch)
         if self._note:
-            warnings.warn(self._note, stacklevel=1)
+            add_doubt(self._note)
         retraining_users, validation_users, new_users = self._draw_groups(subjects, batch)
 
         best_accuracy = -1.0

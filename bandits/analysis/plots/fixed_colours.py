@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from itertools import count
 from typing import Any
 
-from ...errors import BadParameter, warn_at_caller
+from ...errors import BadParameter
+from ...errors.doubts import add_doubt
 from ..results.views import LogView
 from .colours import choose_colour
 from .style import Look, get_style
@@ -41,7 +42,7 @@ def choose_looks(log: LogView, colours: Mapping[str, Any]) -> tuple[Look, ...]:
         looks.append(look)
 
     if fixed and not any(cell.list_further_names("agent") & fixed.keys() for cell in cells.values()):
-        warn_at_caller(f"colours names no agent of this run, which has {', '.join(cells):.200}")
+        add_doubt(f"colours names no agent of this run, which has {', '.join(cells):.200}")
     return tuple(looks)
 
 

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, get_args
 
 import numpy as np
 
-from ...errors import BadParameter, NotLogged, warn_at_caller
+from ...errors import BadParameter, NotLogged
+from ...errors.doubts import add_doubt
 from ...numerics.arrays import FloatArray
 from ...text.labels import shorten_labels
 from .cells import CellInfo
@@ -68,7 +69,7 @@ def curves(
         for key, row in rows.items():
             points[key] = {x: _read_point(log, cell, column, band, at) for x, cell in row.items()}
     for note in notes:
-        warn_at_caller(note)
+        add_doubt(note)
 
     missing = np.full(len(_SUFFIXES), np.nan)
     table = np.hstack([[curve.get(x, missing) for x in index] for curve in points.values()])
@@ -110,7 +111,7 @@ def _name_columns(keys: Sequence[tuple[str, str]], x_name: str) -> list[str]:
         taken |= {names[key] + suffix for suffix in _SUFFIXES}
 
     if renamed := [f"'{labels[key]}' is {names[key]}" for key in keys if names[key] != stems[key]]:
-        warn_at_caller(f"Names of columns clash, so {', '.join(renamed)}. Choose others with relabel or --label.")
+        add_doubt(f"Names of columns clash, so {', '.join(renamed)}. Choose others with relabel or --label.")
     return [names[key] + suffix for key in keys for suffix in _SUFFIXES]
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from itertools import product
 
-from ...errors import warn_at_caller
+from ...errors.doubts import add_doubt
 from ...plugins.secret_digests import are_digests_equal
 from ...store.run_entries import DefinitionEntry
 from .records import Records
@@ -42,7 +42,7 @@ def describe_mixed_code(log: Records | TrialRecords) -> list[str]:
             if True in verdicts:
                 continue
             if any(one["sources"] and one["sources"] == two["sources"] for one, two in pairs):
-                warn_at_caller(
+                add_doubt(
                     f"{name} or a global that it reads differs between {first} and a run with the same source files. "
                     "Check that the difference does not change the play, or pass the values as parameters"
                 )

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import product
 from typing import Any
 
-from ...errors import warn_at_caller
+from ...errors.doubts import add_doubt
 from ...plugins.comparison import Read, are_different, describe_difference
 from ...plugins.secret_digests import are_digests_equal
 from ...store.run_entries import DefinitionEntry
@@ -107,7 +107,7 @@ def set_differing_cells_apart(folders: Sequence[RunFolder]) -> None:
                 difference = describe_difference(inputs, variants[setting][0][0].place, view.place)
                 messages[f"{difference}, so their results stand in separate rows"] = None
     for message in messages:
-        warn_at_caller(message)
+        add_doubt(message)
 
 
 def _list_fatal_differences(first: Provenance, second: Provenance) -> list[Read]:

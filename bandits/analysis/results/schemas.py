@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pyarrow as pa
 
-from ...errors import warn_at_caller
+from ...errors.doubts import add_doubt
 from .grouping import group_by
 
 
@@ -24,7 +24,7 @@ def unify_log_schemas(schemas: Sequence[pa.Schema]) -> pa.Schema:
             candidates = [pa.schema([fields[0].with_type(data_type)]) for data_type in types]
             unified.append(pa.unify_schemas(candidates, promote_options="permissive").field(0))
         except (pa.ArrowInvalid, pa.ArrowTypeError):
-            warn_at_caller(
+            add_doubt(
                 f"the dataset lacks the column {name}, which is {' or '.join(sorted(map(str, types)))} in different "
                 "cells: select() some cells first, or use to_pandas()"
             )

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import warn_at_caller
+from ...errors.doubts import add_doubt
 from ...io.tables.identifiers import describe_merged_ids
 from ...io.tables.nested import split_json_columns
 from ...io.tables.table import Table
@@ -209,5 +209,5 @@ def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading)
     units = {columns[role] for role in ("user", "unit") if role in columns} or ids
     warnings = list(filter(None, (describe_merged_ids(table, name) for name in ids if name in units)))
     for warning in warnings:
-        warn_at_caller(warning)
+        add_doubt(warning)
     return Rows(table, columns, reading=reading, warnings=warnings)

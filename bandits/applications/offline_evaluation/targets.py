@@ -10,7 +10,8 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import BadParameter, warn_at_caller
+from ...errors import BadParameter
+from ...errors.doubts import add_doubt
 from ...io.tables.alignment import align_rows, get_index
 from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.sparse_columns import SparseColumn
@@ -151,7 +152,7 @@ class _Row(dict[str, Any]):
         if super().__contains__(name):
             return True
         if name in self._columns.lost_records:
-            warn_at_caller(f"the declared frame has only the fields of {name!r}: read these, or pass the frame as log")
+            add_doubt(f"the declared frame has only the fields of {name!r}: read these, or pass the frame as log")
         records = self._columns.records
         return (records is None or records.may_have(name)) and self._records.get(name) is not None
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import warn_at_caller
+from ...errors.doubts import add_doubt
 from ...protocol import Agent
 from ...registry import lookup
 from ...simulation.declaring.classes import get_former_versions
@@ -37,7 +37,7 @@ def read_agent_spec(metadata: Mapping[str, Any]) -> Spec:
         if saved.get(name, version) != version and list_retired_versions("agent", name)
     ]
     if changes:
-        warn_at_caller(f"the policy has learnt with {'; and with '.join(changes)}")
+        add_doubt(f"the policy has learnt with {'; and with '.join(changes)}")
     return spec
 
 

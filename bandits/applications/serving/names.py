@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -10,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
+from ...errors.doubts import add_doubt
 from ...text.wording import join_first_names
 
 _MIN_ARMS_TO_WARN = 20  # with fewer logged arms, all numbers may match names by chance
@@ -76,10 +76,9 @@ class ArmNames:
 
         numbers_by_name = {arm: self._numbers.get(str(arm)) for arm in np.unique(logged).astype(int).tolist()}
         if None not in numbers_by_name.values() and any(arm != number for arm, number in numbers_by_name.items()):
-            warnings.warn(
+            add_doubt(
                 f"arms are taken as numbers from 0 to {self._n_arms - 1}, but all of them are also names of arms: if "
-                "they are names, pass them as texts, with .astype(str)",
-                stacklevel=3,
+                "they are names, pass them as texts, with .astype(str)"
             )
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import dataclasses
 import math
 import re
-import warnings
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ...errors import BadParameter
+from ...errors.doubts import add_doubt
 from ...io.tables.encoders import name_encoder
 from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.hashing import hash_table_rows
@@ -269,7 +269,7 @@ class Rows:
     def warn(self, topic: str, message: str) -> None:
         """Warn once about each topic."""
         if topic not in self._warned:
-            warnings.warn(message, stacklevel=4)
+            add_doubt(message)
             self._warned.add(topic)
 
 

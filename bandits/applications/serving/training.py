@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable
 from typing import Any
 
 import numpy as np
 
 from ...errors import BadParameter
+from ...errors.doubts import add_doubt
 from ...interfaces import SupportsMortalArms, SupportsRejection, supports
 from ...io.tables.pairs import PairPreparation, add_item_names
 from ...numerics.sparse_rows import MAX_FEATURES, SHARED, Entries, SparseRows
@@ -142,9 +142,7 @@ def match_arms(label: str, other: Problem, problem: Problem) -> IntArray | None:
         ]
         if renamed and len(unknown) < len(other_names):
             k = renamed[0]
-            warnings.warn(
-                f"'{other_names[k]}' of {label} is played as the policy's arm '{policy_names[k]}'", stacklevel=3
-            )
+            add_doubt(f"'{other_names[k]}' of {label} is played as the policy's arm '{policy_names[k]}'")
         return None
 
     if (

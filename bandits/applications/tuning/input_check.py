@@ -8,13 +8,13 @@ from __future__ import annotations
 import ast
 import json
 import os
-import warnings
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import cast
 
 from ...errors import RunFolderError
+from ...errors.doubts import add_doubt
 from ...plugins.inputs import (
     PATH_KINDS,
     VARIABLE_KINDS,
@@ -102,10 +102,9 @@ class InputCheck:
 
         changed = [name for name, previous in self._states["paths"].items() if _hash_paths(name) != previous]
         if changed := changed + [entry.name for entry in changed_reads if entry.kind in _FILE_KINDS]:
-            warnings.warn(
+            add_doubt(
                 f"{changed[0]} has changed during the search. If the objective reads it, old and new tries are ranked "
-                "together: search again in a new folder",
-                stacklevel=2,
+                "together: search again in a new folder"
             )
 
     def _read(self) -> tuple[dict[str, dict[str, str | None]] | None, set[Input]]:

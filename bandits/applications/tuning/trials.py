@@ -8,7 +8,6 @@ An optimiser or ASHA instead proposes trials from ranges: see `trial_search`.
 from __future__ import annotations
 
 import math
-import warnings
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -18,6 +17,7 @@ from typing import Any, Literal
 from ...analysis.results.log import load
 from ...analysis.statistics.direction import Goal, metric_goal
 from ...errors import BadParameter, NotLogged, RunFolderError, did_you_mean
+from ...errors.doubts import add_doubt
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cells import TrialCell, read_trial_properties
 from ...runs.continuity import check_search_resumable
@@ -230,10 +230,7 @@ def _warn_of_divergence(path: str, best: TrialCell, title: str) -> None:
     info = next(info for info in log.trials if info.cell == best.key)
     for metric in log.metrics(info):
         if "loss" in metric and not all(map(math.isfinite, log.last(info, metric).values())):
-            warnings.warn(
-                f"{title}'s {metric} is NaN or infinite: if it has diverged, search by {metric}",
-                stacklevel=3,
-            )
+            add_doubt(f"{title}'s {metric} is NaN or infinite: if it has diverged, search by {metric}")
             return
 
 

@@ -13,7 +13,6 @@ from __future__ import annotations
 import json
 import pickle
 import sys
-import warnings
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
@@ -24,6 +23,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from ...errors import BadParameter, in_one_line
+from ...errors.doubts import add_doubt
 from ...text.installing import import_optional
 from ..model_loading import weights_only
 from .hashing import HASHING, hash_texts
@@ -196,7 +196,7 @@ class _Model:
     def __call__(self, texts: Sequence[str]) -> NDArray[np.float32]:
         warning = None if tuple(texts) == PROBES else self.truncation_warning(texts)
         if warning:
-            warnings.warn(warning, stacklevel=2)
+            add_doubt(warning)
 
         show_progress = len(texts) > 500 and sys.stderr.isatty()
         vectors = self.model.encode(

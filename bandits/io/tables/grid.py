@@ -15,7 +15,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...errors import in_one_line, warn_at_caller
+from ...errors import in_one_line
+from ...errors.doubts import add_doubt
 from ...labels.frames import is_identifier_heading
 from ...labels.matching import are_whole, make_number_labels, to_label, to_names
 from .cells import find_decimal_mark, is_missing, is_text_cell, is_word, normalise_number, parse_cell, quote_cell
@@ -202,7 +203,7 @@ def split_grid(
     left_out = sorted((r, cells[0]) for r, row in grid.margins if (cells := _list_filled(row)))
     if left_out:
         more = f", and {len(left_out) - 1} more" if len(left_out) > 1 else ""
-        warn_at_caller(f"{grid.name}: left out line {left_out[0][0]}, {quote_cell(left_out[0][1])}{more}")
+        add_doubt(f"{grid.name}: left out line {left_out[0][0]}, {quote_cell(left_out[0][1])}{more}")
     return grid
 
 

@@ -7,7 +7,8 @@ from collections.abc import Callable
 
 import numpy as np
 
-from ...errors import PlayError, warn_at_caller
+from ...errors import PlayError
+from ...errors.doubts import add_doubt
 from ...fast_paths import is_built_in
 from ...feedback_graph import FeedbackGraph, Revealed
 from ...numerics.arrays import IntArray
@@ -48,7 +49,7 @@ def check_noise_matrix(problem: Problem) -> None:
     if matrix.dtype == bool or levels == [0, 1]:
         raise ValueError(f"observation_sd is an adjacency matrix, but {_ADJACENCY_ADVICE}")
     if 0 in levels and matrix.any() and np.isfinite(matrix).all():
-        warn_at_caller(f"observation_sd has zeros and no np.inf: {_ADJACENCY_ADVICE}")
+        add_doubt(f"observation_sd has zeros and no np.inf: {_ADJACENCY_ADVICE}")
 
 
 def guard_step(environment: Environment, *, warns: bool = True) -> Step:
@@ -162,4 +163,4 @@ class ValidatedStep:
             )
         if self._warns and (is_listed & is_wrong).any():
             self._warns = False
-            warn_at_caller(message)
+            add_doubt(message)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-import warnings
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -11,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import PlayError
+from ...errors.doubts import add_doubt
 from ...numerics.global_generators import GlobalGenerators
 from ...protocol import Bound, FloatArray
 from ..lanes import cut, stack_numbers, to_numbers
@@ -66,7 +66,7 @@ def _stack_columns(logs: Sequence[object], is_column: dict[str, bool]) -> dict[s
     """
     rows = [log for log in logs if isinstance(log, Mapping)]
     if not rows:  # the method may serve another purpose
-        warnings.warn("log() of the environment adds no columns: return them as a dict, or rename it", stacklevel=1)
+        add_doubt("log() of the environment adds no columns: return them as a dict, or rename it")
         return {}
 
     columns = {}
@@ -76,7 +76,7 @@ def _stack_columns(logs: Sequence[object], is_column: dict[str, bool]) -> dict[s
         if name not in is_column:
             is_column[name] = all(array is not None and array.ndim < 2 for array in arrays)
             if not is_column[name]:
-                warnings.warn(f"'{name}' from log() is left out: a column holds numbers or vectors", stacklevel=1)
+                add_doubt(f"'{name}' from log() is left out: a column holds numbers or vectors")
         if not is_column[name]:
             continue
 
@@ -100,5 +100,5 @@ def find_common_bound(bounds: Sequence[object]) -> Bound | None:
     reason = "it must return a Bound, or have another name"
     if valid:
         reason = "it differs between replications"
-    warnings.warn(f"bound() of the environment is not shown: {reason}", stacklevel=1)
+    add_doubt(f"bound() of the environment is not shown: {reason}")
     return None

@@ -7,7 +7,6 @@ independent copies to learners, and from shuffled arms to the environment's arms
 from __future__ import annotations
 
 import inspect
-import warnings
 from abc import abstractmethod
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -16,6 +15,7 @@ from typing import Any, Protocol, TypeGuard
 import numpy as np
 
 from ...errors import BadParameter, PlayError
+from ...errors.doubts import add_doubt
 from ...interfaces import SupportsLogColumns, find_optional_methods, supports
 from ...numerics.arrays import BoolArray, FloatArray
 from ...numerics.capture import call_later
@@ -171,7 +171,7 @@ def _read_columns(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> 
     result = log(t) if list_parameters(log) else log()
     if result is None:  # the method may serve another purpose
         name = type(agent).__name__
-        warnings.warn(f"{name}.log(t) returns None, so it adds no columns: return them as a dict", stacklevel=1)
+        add_doubt(f"{name}.log(t) returns None, so it adds no columns: return them as a dict")
         return {}
     if not isinstance(result, Mapping) or not all(isinstance(name, str) for name in result):
         raise PlayError(

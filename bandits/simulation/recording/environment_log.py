@@ -6,12 +6,12 @@ therefore keep their values from the round of its answer, and those of an indepe
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable
 
 import numpy as np
 
 from ...errors import PlayError
+from ...errors.doubts import add_doubt
 from ...numerics.arrays import BoolArray, FloatArray
 from .agent_log import Columns, SystemColumn
 
@@ -63,10 +63,9 @@ class EnvironmentColumns:
         """Warn of a ``log`` that changes the state: one replication's answer would then affect the others."""
         for name, values in self._call_log(t).items():
             if not np.array_equal(values, self._columns.get(name, values), equal_nan=True):
-                warnings.warn(
+                add_doubt(
                     f"'{name}' from log() changes with each call, but a best-arm run calls log() whenever a "
-                    "replication answers: let log() change no state",
-                    stacklevel=1,
+                    "replication answers: let log() change no state"
                 )
 
     def _call_log(self, t: int) -> Columns:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable
 from typing import Any
 
 import numpy as np
 
 from ...errors import PlayError
+from ...errors.doubts import add_doubt
 from ...fast_paths import is_built_in
 from ...interfaces import SupportsBestAction, SupportsBestSingleArm, SupportsGaps, SupportsRecommendation, supports
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
@@ -106,7 +106,7 @@ class Answers:
             is_wrong |= is_unknown & (self._arms != self._get_best_arm(t))
         elif is_unknown.any() and self._get_gap is not None:  # the data have ended, or the regret is no gap
             self.is_unjudged |= np.atleast_2d(is_unknown).any(axis=0)
-            warnings.warn(_UNKNOWN_GAP, stacklevel=1)
+            add_doubt(_UNKNOWN_GAP)
 
         self._answer_gap[just_stopped] = np.atleast_2d(gaps).mean(axis=0)[just_stopped]
         self._wrong[just_stopped] = np.atleast_2d(is_wrong)[:, just_stopped].any(axis=0)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import io
 import json
-import warnings
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -18,6 +17,7 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import BadParameter
+from bandits.errors.doubts import add_doubt
 from bandits.io.tables.encoders import PROBES, Encode, describe_truncation, fingerprint_files, load, name_encoder
 from bandits.io.tables.frames import compute_digest
 from bandits.protocol import FloatArray
@@ -34,7 +34,7 @@ def embed_texts(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
     if entry:
         digest, _, warning = entry.decode().partition("\n")
         if warning:  # repeat the warning from when the texts were embedded
-            warnings.warn(warning, stacklevel=2)
+            add_doubt(warning)
         return name_encoder(encoder), digest
 
     encode = load(encoder)

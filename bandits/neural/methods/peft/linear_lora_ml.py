@@ -12,7 +12,6 @@ LoRA-ML is plain joint descent: no derivative goes through inner steps. Axes: B 
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -21,6 +20,7 @@ from torch import Tensor
 
 from bandits import checks
 from bandits.errors import BadParameter
+from bandits.errors.doubts import add_doubt
 from bandits.neural import tensor_checks
 from bandits.neural.errors import NumericalError
 from bandits.neural.noise import Noise
@@ -99,7 +99,7 @@ def lora_ml(
         checks.count(field, count, 1)
     B, T, d, _ = data.C.shape
     for remark in list_theory_warnings(d=d, k=k, tasks=T):
-        warnings.warn(remark, stacklevel=2)
+        add_doubt(remark)
 
     S, C = data.S[:, None], data.C[:, None]
     A = S.new_zeros(B, restarts, 1, d, d)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -13,6 +12,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.errors import BadParameter
+from bandits.errors.doubts import add_doubt
 from bandits.registry import Entry, find, lookup
 
 from ..registration import (
@@ -164,10 +164,9 @@ class Method:
         from .request import unlearn
 
         if self.name == "minnorm_og" and float(request.loss(request.kept).detach().max()) > _MAX_FITTED_LOSS:
-            warnings.warn(
+            add_doubt(
                 f"the networks do not fit the retain set (loss over {_MAX_FITTED_LOSS}), which the theory of "
-                "MinNorm-OG assumes",
-                stacklevel=2,
+                "MinNorm-OG assumes"
             )
 
         unlearn(request, self._unlearner.function, **self.options)

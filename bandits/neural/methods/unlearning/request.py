@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import warnings
 from collections.abc import Callable
 from itertools import count
 from typing import Protocol
@@ -15,6 +14,7 @@ from torch.optim import AdamW
 
 from bandits import checks
 from bandits.errors import BadParameter
+from bandits.errors.doubts import add_doubt
 from bandits.neural import tensor_checks
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks, descend
@@ -192,7 +192,7 @@ def unlearn(
     """
     checks.positive("lr", lr, most=checks.FLOAT32_MAX)
     if not request.forgotten[0].shape[1]:
-        warnings.warn("there is nothing to forget: the networks stay as they are", stacklevel=2)
+        add_doubt("there is nothing to forget: the networks stay as they are")
         return
 
     step = count()

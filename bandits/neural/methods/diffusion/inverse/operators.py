@@ -8,7 +8,6 @@ or matrix for all samples, or one for each.
 from __future__ import annotations
 
 import math
-import warnings
 from collections.abc import Callable
 from typing import Protocol
 
@@ -18,6 +17,7 @@ from torch import Tensor
 from torch.nn import functional
 
 from bandits.errors import BadParameter
+from bandits.errors.doubts import add_doubt
 from bandits.neural import tensor_checks
 from bandits.neural.errors import OperatorError, RangeError, ShapeError
 from bandits.neural.noise import Noise
@@ -60,7 +60,7 @@ class Inpainting:
         self.mask = mask.bool()
         self.rank = self.mask.flatten(1).sum(1) * (math.prod(in_shape) // self.mask[0].numel())
         if (~self.mask).flatten(1).all(1).any():
-            warnings.warn("a mask hides every pixel: that sample is drawn from the prior alone", stacklevel=2)
+            add_doubt("a mask hides every pixel: that sample is drawn from the prior alone")
 
     def A(self, x: Tensor) -> Tensor:
         """Set the hidden pixels to 0."""
@@ -244,7 +244,7 @@ def measure(
     if bounds and not (bounds[0] - 1e-3 <= float(x.min()) and float(x.max()) <= bounds[1] + 1e-3):
         raise RangeError(f"data lies in [{float(x.min()):.4g}, {float(x.max()):.4g}], expected within {list(bounds)}")
     if sigma_y == 0 and isinstance(operator, Inpainting) and bool(operator.mask.all()):
-        warnings.warn("every pixel is observed without noise: nothing to infer", stacklevel=2)
+        add_doubt("every pixel is observed without noise: nothing to infer")
 
     add_noise = count_photons if kind == "poisson" else add_measurement_noise
     return add_noise(operator, operator.A(x), sigma_y, noise)

@@ -18,6 +18,7 @@ import torch
 from torch import Tensor
 
 from bandits import checks
+from bandits.errors.doubts import add_doubt
 from bandits.neural.errors import ScheduleError, ShapeError
 from bandits.neural.pipelines.schedule import Schedule, respace
 
@@ -231,4 +232,4 @@ def _set_most_steps(scheduler: Any, calls: int) -> None:
     else:
         return
     cause = f"it rounds each step down to {levels // steps} of the {levels} levels"
-    warnings.warn(f"{name} misses its next noise levels, because {cause}: {remedy}", stacklevel=1)
+    add_doubt(f"{name} misses its next noise levels, because {cause}: {remedy}")

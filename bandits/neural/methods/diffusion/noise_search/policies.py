@@ -13,7 +13,6 @@ code also takes one step for each sample, averages the log-ratio over coordinate
 from __future__ import annotations
 
 import math
-import warnings
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any
@@ -24,6 +23,7 @@ from torch.distributions import Normal
 
 from bandits import checks
 from bandits.errors import BadParameter
+from bandits.errors.doubts import add_doubt
 from bandits.neural.noise import Noise
 
 from .rollouts import Rollouts, normal
@@ -138,10 +138,9 @@ def fit_policy(
 
     policy = METHODS[method](rollouts, calls, **options)
     if len(set(rollouts.rewards)) == 1:
-        warnings.warn(
+        add_doubt(
             f"all {calls} samples had the reward {rollouts.rewards[0]:g}, so the noise is unchanged: use a graded "
-            "reward, or more calls",
-            stacklevel=3,
+            "reward, or more calls"
         )
     return policy
 

@@ -11,6 +11,7 @@ from scipy.stats import pearsonr, spearmanr
 from sklearn.metrics import f1_score, matthews_corrcoef
 from torch import Tensor
 
+from .....errors.doubts import add_doubt
 from .task import Task
 
 _MIN_ENDED = 0.25  # share of predicted end tokens; a model that knows the token still misses many ends of free text
@@ -86,10 +87,9 @@ def warn_of_unlearnt_end(task: Task, tallies: list[Tally]) -> None:
     has_learnt = any(tally.n_unended for tally in tallies) or compute_metrics(task, tallies, 1)["token_accuracy"] > 0.5
     if has_learnt and sum(tally.n_ended for tally in tallies) < n_uncut * _MIN_ENDED:
         end = task.tokenizer.decode(task.template_ends[0])
-        warnings.warn(
+        add_doubt(
             f"the model predicts the answers, but seldom their end token {end}, which a base model may never "
-            'have learnt. That lowers its scores: add --set "*.chat_template=false"',
-            stacklevel=1,
+            'have learnt. That lowers its scores: add --set "*.chat_template=false"'
         )
 
 

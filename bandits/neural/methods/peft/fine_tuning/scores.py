@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import copy
 import math
-import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -15,6 +14,7 @@ from torch.nn.utils.rnn import pad_sequence
 
 from bandits.analysis.results.trials.data_names import SUBSET_MARK
 from bandits.errors import BadParameter
+from bandits.errors.doubts import add_doubt
 from bandits.neural.batch import Batch
 from bandits.neural.devices import is_out_of_memory
 from bandits.neural.progress_file import ProgressFile
@@ -101,10 +101,9 @@ def score_answers(
 
     n_cut = sum(answer.is_cut for answer in answers.values())
     if n_cut and part == "test":
-        warnings.warn(
+        add_doubt(
             f"{n_cut:,} of {len(rows):,} answers were cut at max_new_tokens={max_new_tokens} in "
-            f"{replication}, and are scored as they are: raise max_new_tokens, unless they repeat themselves",
-            stacklevel=1,
+            f"{replication}, and are scored as they are: raise max_new_tokens, unless they repeat themselves"
         )
     score_rows = partial(compute_answer_metrics, task, answers=answers, metrics=metrics)
     return _score_subsets(task, part, rows, score_rows) | {"cut_answers": n_cut}
