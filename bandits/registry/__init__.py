@@ -31,6 +31,7 @@ from ..text.search import suggest
 
 if TYPE_CHECKING:
     from ..protocol import Abilities
+    from .assumptions import Assumption
 
 
 # Functions and classes that trials call by name.
@@ -78,6 +79,7 @@ class Entry:
         renamed_to: The current name, if ``name`` is a former name. Such an entry works, but printed lists omit it.
         compiled: Whether the methods of a plain class are to be compiled.
         sources: In a worker, the names and texts of the files or notebook cells from which to compile the class.
+        assumes: The assumptions that an agent declares.
     """
 
     name: str
@@ -90,6 +92,7 @@ class Entry:
     renamed_to: str | None = None
     compiled: bool = False
     sources: tuple[tuple[str, str], ...] = ()
+    assumes: tuple[Assumption, ...] = ()
 
     @property
     def built_in(self) -> bool:

@@ -6,11 +6,12 @@ Agents and environments may need an adapter, so their decorators are in `simulat
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Protocol, TypeVar
 
 from ..errors import BadParameter
-from . import Entry, Kind, add_former_name, claim_name, store_entry
+from . import Entry, Kind, add_former_name, claim_name, find, store_entry
+from .assumptions import Assumption, AssumptionName, read_assumptions
 
 T = TypeVar("T")
 
@@ -113,6 +114,7 @@ def make_decorator(
     version: int = 1,
     compiled: bool = False,
     adapt: Callable[[object], object] = lambda target: target,
+    assumes: Sequence[AssumptionName | Assumption] = (),
 ) -> Callable[[T], T]:
     """Return a decorator that registers ``adapt(target)``, and returns the target unchanged. See `Entry`."""
     if not isinstance(name, str):
@@ -130,9 +132,14 @@ def make_decorator(
         summary = (inspect.getdoc(target) or "").strip().split("\n")[0]
         if kind in ("experiment", "recipe"):
             summary = getattr(target, "summary", summary)
-        entry = Entry(name, kind, adapt(target), source, summary, origin, version, compiled=compiled)
+        played = adapt(target)
+        assumptions = read_assumptions(assumes, played)
+        entry = Entry(name, kind, played, source, summary, origin, version, compiled=compiled, assumes=assumptions)
         if compiled and not getattr(entry.target, "can_compile", False):
             raise BadParameter(f"compiled=True is for plain classes, but {name} works on arrays: leave the option out")
+        for assumption in () if entry.built_in else assumptions:  # a built-in agent imports no agent that it recommends
+            if assumption.use and find("agent", assumption.use) is None:
+                raise BadParameter(f"use={assumption.use!r} names no agent: correct it, or register that agent first")
         store_entry(entry)
         return target
 
