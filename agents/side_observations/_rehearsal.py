@@ -9,14 +9,13 @@ from __future__ import annotations
 
 import pickle
 import random
-import warnings
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import NamedTuple
 
 import numpy as np
 
-from bandits.errors.doubts import add_doubt
+from bandits.errors.doubts import add_doubt, silence_warnings
 from bandits.fast_paths import is_built_in
 from bandits.interfaces import SupportsMaskedUpdate, supports
 from bandits.numerics.global_generators import GlobalGenerators
@@ -70,7 +69,7 @@ def find_reason_to_refuse(learner: Spec, agent: Agent, problem: Problem, size: i
         return None
 
     try:
-        with warnings.catch_warnings(action="ignore"):
+        with silence_warnings():
             baseline = _rehearse(learner, problem, size, swaps=False, acts=True)
             swapped = _rehearse(learner, problem, size, swaps=True, acts=True)
             passive = _rehearse(learner, problem, size, swaps=False, acts=False)

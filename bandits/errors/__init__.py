@@ -245,14 +245,18 @@ _CALLED_LIBRARIES = sys.stdlib_module_names | {  # the engine calls these for it
 
 def warn_at_caller(message: str, category: type[Warning] = UserWarning) -> None:
     """Issue a warning that points at the line which called this package, however many calls lie in between."""
+    warnings.warn(message, category, stacklevel=find_caller()[1])
+
+
+def find_caller() -> tuple[FrameType, int]:
+    """Return the frame that has called this package, and its ``stacklevel`` for the function that asks."""
     skipped_packages = ("bandits", "contextlib")  # a context manager that decorates a function adds a frame
-    frame = sys._getframe()
+    frame = sys._getframe(1)
     stacklevel = 1
     while frame.f_back and get_package(frame) in skipped_packages:
         frame = frame.f_back
         stacklevel += 1
-
-    warnings.warn(message, category, stacklevel=stacklevel)
+    return frame, stacklevel
 
 
 def _is_from_numba(error: BaseException) -> bool:

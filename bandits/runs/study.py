@@ -13,7 +13,7 @@ from ..analysis.results.caveats import list_caveats, list_outdated_figures
 from ..analysis.results.log import Log, load
 from ..analysis.results.stored_warnings import list_warnings
 from ..errors import BackendLost, BadParameter, PlayError
-from ..errors.warning_hooks import skip_repeated_warnings
+from ..errors.doubts import skip_repeated_warnings
 from ..neural.experiment import NeuralExperiment
 from ..plugins.sources import is_installed
 from ..scheduler.declaration import Declaration

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterator
 from contextlib import suppress
 
 import numpy as np
 from numpy.typing import ArrayLike
 
+from bandits.errors.doubts import silence_warnings
 from bandits.interfaces import SupportsBegin, supports
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Environment, method
@@ -55,7 +55,7 @@ def has_changing_adjacency(of: Spec, seed: int, horizon: int) -> bool:
 
     The run's own environment is not asked again, because the method may draw random numbers.
     """
-    with warnings.catch_warnings(action="ignore"), suppress(Exception):  # the run reports both
+    with silence_warnings(), suppress(Exception):  # the run reports both
         inner = of.build(Streams(seed, _LANES))
         first = np.array(inner.adjacency())
         return any(not np.array_equal(inner.adjacency(), first) for _ in _play_rounds(of, inner, horizon))

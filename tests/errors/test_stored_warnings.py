@@ -14,6 +14,7 @@ from bandits import Experiment, agent, environment, index_policy, load, register
 from bandits.agents import UCB1
 from bandits.environments import Bernoulli
 from bandits.errors import AdviceWarning, BanditsError, PlayError
+from bandits.errors.doubts import add_doubt, mask_numbers, record_doubts, silence_warnings
 from bandits.scheduler.settings import Settings
 from bandits.simulation.checking.overrides import check_hook_names
 from bandits.store.run_folder import RunFolder
@@ -227,6 +228,47 @@ def test_filter_silences_the_python_warning_but_not_the_log(rule):
         assert warnings.filters[-len(filters) :] == filters
         warnings.warn("doubt after the run", stacklevel=1)
     assert count_doubts(str(log)) == (0, 1)
+
+
+def test_doubt_is_stored_without_pythons_warnings():
+    with record_doubts() as outer, record_doubts() as inner, warnings.catch_warnings(action="ignore"):
+        add_doubt("doubt of round 1")
+        add_doubt("doubt of round 2")
+    assert inner == outer == ["doubt of round 1"]
+
+
+def test_doubt_points_at_the_users_line_and_obeys_the_filters():
+    with pytest.warns(UserWarning, match="shown") as caught, record_doubts() as doubts:
+        add_doubt("shown")
+        add_doubt("only stored", show=False)
+    assert doubts == ["shown", "only stored"]
+    assert [(warning.category, warning.filename) for warning in caught] == [(UserWarning, __file__)]
+
+    with warnings.catch_warnings(action="error"), record_doubts(), pytest.raises(UserWarning, match="raised"):
+        add_doubt("raised")
+
+
+def test_silenced_play_leaves_no_doubt_with_the_job():
+    with record_doubts() as of_job, silence_warnings(), record_doubts() as of_reader:
+        add_doubt("ours")
+        warnings.warn("the user's", stacklevel=1)
+    assert (of_job, of_reader) == ([], ["ours", "the user's"])
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "is_repeat"),
+    [
+        ("no convergence:5", "no convergence:60", True),
+        ("weights [0.5 1. ], gap 1e-3", "weights [nan, -inf, 2], gap 4.5", True),
+        ("3/10 in rounds 1-5", "4/10 in rounds 6-10", True),
+        ("exp3 is stuck", "exp4 is stuck", False),
+        ("column '2023' of day-1.csv", "column '2024' of day-1.csv", False),
+        ("day-1.csv is empty", "day-2.csv is empty", False),
+        ("a NaN at mine.py:13", "a NaN at mine.py:14", False),
+    ],
+)
+def test_repeats_differ_in_values_but_not_in_names(first, second, is_repeat):
+    assert (mask_numbers(first) == mask_numbers(second)) == is_repeat
 
 
 def test_repeated_draws_are_refused_in_every_call():

@@ -12,7 +12,6 @@ adding one optimistic reward, the largest so far. So an arm is not abandoned bec
 from __future__ import annotations
 
 import hashlib
-import warnings
 from collections.abc import Callable, Mapping
 from typing import Any
 from weakref import WeakValueDictionary
@@ -22,6 +21,7 @@ from numpy.typing import NDArray
 
 from bandits import checks
 from bandits.errors import BadParameter, in_one_line
+from bandits.errors.doubts import silence_warnings
 from bandits.numerics.arrays import zeros
 from bandits.numerics.seeding import reproducibly, reseed, seed_estimator
 from bandits.numerics.streams import Streams
@@ -90,7 +90,7 @@ class Model:
         target = self._values.searchsorted(reward) if self._classifies else reward
         try:
             # most warnings are about the few rows of early rounds
-            with warnings.catch_warnings(action="ignore"), reproducibly(self._seed):
+            with silence_warnings(), reproducibly(self._seed):
                 estimator.fit(x, target)
                 if not np.isfinite(self(x[:1])).all():
                     return ValueError("its prediction is not finite")

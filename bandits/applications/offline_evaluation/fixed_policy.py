@@ -9,8 +9,7 @@ import numpy as np
 
 from ...analysis.statistics.intervals import check_level
 from ...errors import BadParameter
-from ...errors.doubts import record_doubts
-from ...errors.warning_hooks import skip_repeated_warnings
+from ...errors.doubts import record_doubts, skip_repeated_warnings
 from ...io.tables.hashing import HASHING
 from ...simulation.specs import Spec
 from ...text.wording import join_first_names

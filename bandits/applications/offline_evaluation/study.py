@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 from ...analysis.results.log import Log
 from ...errors import BadParameter
-from ...errors.warning_hooks import skip_repeated_warnings
+from ...errors.doubts import skip_repeated_warnings
 from ...io.tables.file_formats.logs import tabulate_feedback
 from ...io.tables.files import is_file, read_log_table
 from ...io.tables.table import Table

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -10,6 +9,7 @@ import torch
 from torch import Tensor, nn
 
 from ...errors import in_one_line
+from ...errors.doubts import silence_warnings
 from ..randomness import get_generator_states, randomness_kept
 
 # Relative errors that count as rounding. Products of matrices add in another order when they are batched, which can
@@ -57,7 +57,7 @@ def compare_networks(
     """
     attributes = _describe_attributes(modules)
     buffers = [dict(module.named_buffers()) for module in modules]
-    with randomness_kept(device), warnings.catch_warnings(action="ignore"):  # the real call gives the warnings
+    with randomness_kept(device), silence_warnings():  # the real call gives the warnings
         generators, text = get_generator_states(device)
         try:
             expected = plain()

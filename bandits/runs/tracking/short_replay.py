@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import warnings
 from dataclasses import replace
 
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from ...errors.doubts import silence_warnings
 from ...scheduler.replay import compare_rows
 from ...simulation.job import SimulationJob
 from ...simulation.recording.blocks import Blocks
@@ -37,7 +37,7 @@ def has_other_start(job: SimulationJob, logged: pa.Table) -> bool:
         job = job_as_logged
         first, count = next(job._batches(first, 1))
 
-    with warnings.catch_warnings(action="ignore"):  # the run has stored these warnings
+    with silence_warnings():  # the run has stored these warnings
         played = _play_start(job, first, job.block if job.block > 1 else count)
         is_played = pc.and_(*(pc.is_in(logged[name], played[name]) for name in ("replication", "t")))
         if _are_equal(logged.filter(is_played), played):

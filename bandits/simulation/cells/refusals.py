@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import warnings
 from dataclasses import replace
 from functools import partial
 
 from ...errors import UnsupportedProblem
+from ...errors.doubts import silence_warnings
 from ...numerics.streams import Streams
 from ...protocol import Environment
 from ...text.recommendations import check_recommendations
@@ -20,14 +20,14 @@ def explain_refusal(cell: Cell, environment: Environment, refusal: BaseException
     The agent is built a second time. The first attempt tests no candidates, because the engine may still rescale.
     """
     if isinstance(refusal, UnsupportedProblem):
-        with check_recommendations(partial(can_play, cell, environment)), warnings.catch_warnings(action="ignore"):
+        with check_recommendations(partial(can_play, cell, environment)), silence_warnings():
             refusal = _find_error(cell, environment) or refusal
     return str(refusal.__cause__ or refusal)
 
 
 def can_play(cell: Cell, environment: Environment, name: str) -> bool:
     """Return whether the agent of this name, which may have parameters, can take the place of a cell's agent."""
-    with warnings.catch_warnings(action="ignore"):
+    with silence_warnings():
         return _find_error(replace(cell, agent=as_spec("agent", name)), environment) is None
 
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Collection
 from functools import partial
 from typing import Any
 
 from torch import Tensor
 
+from bandits.errors.doubts import silence_warnings
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks
 
@@ -92,8 +92,7 @@ def standard_retraining_on_shallow(base: ShallowNet, tasks: Samples, *, noise: N
 
 def lora_ml_on_linear(base: Tensor, tasks: Statistics, *, noise: Noise, rank: int, steps: int, restarts: int) -> Tensor:
     """Fit a matrix with an adapter for each task."""
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", UserWarning)  # a study may go beyond the theory's assumptions
+    with silence_warnings():  # a study may go beyond the theory's assumptions
         return linear_lora_ml.lora_ml(tasks, noise, k=rank, outer=steps, restarts=restarts).A
 
 

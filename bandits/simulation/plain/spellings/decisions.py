@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Collection, Iterator
 
-from ....errors.doubts import note_doubts
+from ....errors.doubts import add_doubt
 from ....interfaces import find_optional_methods
 from ....text.wording import join_names
 from ...checking.used_names import is_own_helper
@@ -41,7 +41,7 @@ def list_notes(binding: Reading, instance: object, unoffered: Collection[str] = 
         yield f"{name}: the engine reads {readings}. Use these names, or rename what means something else"
 
     for line in (*_list_overrides(binding, unoffered), *_list_unused(binding, instance)):
-        note_doubts(f"{name}: {line}")  # unlike a synonym, these can change the result
+        add_doubt(f"{name}: {line}", show=False)  # unlike a synonym, these can change the result
         yield f"{name}: {line}"
 
 

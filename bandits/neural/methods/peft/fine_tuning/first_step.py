@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable
 from dataclasses import replace
 
 import torch
 
 from bandits.errors import BadParameter, in_one_line, with_user_line
+from bandits.errors.doubts import silence_warnings
 from bandits.neural.devices import is_out_of_memory
 from bandits.neural.errors import UnsuitableMethod
 
@@ -40,7 +40,7 @@ def check_first_step(
 
     def find_failure(task: Task, layers: int) -> Exception | None:
         try:
-            with torch.random.fork_rng([]), warnings.catch_warnings(action="ignore"):
+            with torch.random.fork_rng([]), silence_warnings():
                 training = prepare(task.load_model(layers=layers), task=task)
                 training.try_first_step()
                 if task.questions:
