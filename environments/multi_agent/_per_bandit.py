@@ -15,10 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from bandits import checks
-from bandits.errors.doubts import add_doubt
 from bandits.labels.alignment import align
-from bandits.labels.arrays import find_axes, has_dicts, has_labels
-from bandits.labels.axes import ARM, FEATURE, prefix_axis
+from bandits.labels.arrays import has_dicts, has_labels
+from bandits.labels.axes import ARM, ARM_AND_ONE, FEATURE, prefix_axis
 from bandits.labels.matching import Labels
 from bandits.labels.record import Aligned, Record
 from bandits.registry import lookup
@@ -33,10 +32,11 @@ from ..stochastic.piecewise import Piecewise
 from ..structured.structured import Structured
 
 _BANDIT = "bandit"
-_SHARED_AXES = (ARM, FEATURE)  # other axes, such as the segments of `piecewise`, are each bandit's own
+# Other axes, such as the segments of `piecewise`, are each bandit's own.
+_SHARED_AXES = (ARM, ARM_AND_ONE, FEATURE, "option", "resource", "row")
 
-# The parameters whose labels are matched, with the environments that declare their axes. A user's class declares no
-# axes, so the name of the parameter decides, whatever ``of`` is. A further name would change numbers and keys.
+# The parameters whose labels are matched whatever ``of`` is, with the environments that declare their axes: a user's
+# class declares no axes. A further name would change numbers and keys. Other parameters have the axes of their owner.
 _DECLARED_BY: dict[str, tuple[type, ...]] = {
     "means": (Gaussian, Piecewise),
     "sd": (Gaussian,),
@@ -85,42 +85,33 @@ def _align_bandits(of: Spec, table: Mapping[str, Any], recorded: Mapping[str, Se
 
     # A user's class gets a dict as it was given, and an environment with a graph matches a dict with its nodes.
     takes_dicts = not of.built_in or (of.takes("means") and of.takes("graph"))
-    axes = {}
-    for path, values in table.items():
-        _warn_of_ignored_labels(of, path, values)
-        if not (takes_dicts and has_dicts(values)):
-            axes[path] = _find_shapes(path)
+    axes = {
+        path: _find_shapes(of, path, values)
+        for path, values in table.items()
+        if not (takes_dicts and has_dicts(values))
+    }
     return align(table, axes, _find_fixed_order(of, table), dict.fromkeys(axes, recorded))
 
 
-def _find_shapes(path: str) -> str:
+def _find_shapes(of: Spec, path: str, values: Any) -> str:
     """Return the declared shapes of a parameter, with the axis of the bandits in front."""
-    name = path.rpartition(".")[2]
-    if name not in _DECLARED_BY:
+    *outer_layers, name = path.split(".")
+    if name in _DECLARED_BY:
+        owners = _DECLARED_BY[name]
+    elif has_dicts(values) or len(outer_layers) >= len(of.layers):  # a dict reaches its owner with its keys
         return _BANDIT
-    shapes = [get_axes(cls)[name] for cls in _DECLARED_BY[name]]
+    else:
+        owners = (lookup("environment", of.layers[len(outer_layers)].name).target,)
+
+    shapes = [get_axes(cls).get(name, "scalar") for cls in owners]
     return prefix_axis(_BANDIT, " | ".join(shapes), _SHARED_AXES)
 
 
-def _warn_of_ignored_labels(of: Spec, path: str, values: Any) -> None:
-    """Warn of Series and frames that the inner environment would match by name, but that reach it as lists."""
-    *outer_layers, name = path.split(".")
-    if name in _DECLARED_BY or not has_labels(values) or has_dicts(values) or len(outer_layers) >= len(of.layers):
-        return
-
-    owner = lookup("environment", of.layers[len(outer_layers)].name).target
-    shapes = prefix_axis(_BANDIT, get_axes(owner).get(name, "scalar"), _SHARED_AXES)
-    if len(find_axes(values, shapes)) > 1:
-        add_doubt(
-            f"per_bandit['{path}'] has labels, but is read by position. Give the values of all bandits the order of "
-            "the inner environment, and drop the labels with .to_numpy()."
-        )
-
-
 def _find_fixed_order(of: Spec, table: Mapping[str, Any]) -> dict[str, Labels]:
-    """Return, by axis, the labels of what ``per_bandit`` leaves unchanged: a graph, a layer or another parameter."""
+    """Return, by axis, the labels of what ``per_bandit`` leaves unchanged: a graph, table, layer or parameter."""
     order = _merge_labels({name: labels for name, labels in of.labels.items() if name not in table})
-    if (of.inner_environment or of.takes("graph")) and (arms := find_arm_labels(of)):
+    names_arms = of.inner_environment or of.takes("graph") or (of.built_in and of.takes("scores"))
+    if names_arms and (arms := find_arm_labels(of)):
         order[ARM] = arms
     return order
 

@@ -66,11 +66,31 @@ def test_bandits_are_matched_by_name_if_a_plugin_takes_the_name_of_a_built_in_en
     assert spec.given["per_bandit"]["means"][1] == [2.0, 1.5, 0.5]
 
 
-def test_per_bandit_warns_of_labels_that_it_ignores():
+def test_costs_of_the_bandits_follow_the_arms_of_the_table():
     of = environment("scored", data=pd.DataFrame([MEANS] * 3), scores=["b", "c", "a"])
 
-    with pytest.warns(UserWarning, match="read by position") as notes:
-        spec = environment("multi_agent", of=of, per_bandit={"costs": [MEANS, SD]})
+    by_name = environment("multi_agent", of=of, per_bandit={"costs": [SD, MEANS]})
 
-    assert len(notes) == 1
-    assert spec.parameters["per_bandit"]["costs"][1] == [0.5, 2.0, 1.5]
+    assert by_name.parameters["per_bandit"]["costs"] == [[2.0, 1.5, 0.5], [0.7, 0.4, 0.9]]
+
+
+def test_any_parameter_of_the_bandits_follows_the_axes_of_its_environment():
+    costs = pd.DataFrame([MEANS, MEANS / 2], index=["money", "time"])
+    budget = pd.Series({"time": 20.0, "money": 10.0})
+    of = environment("budget", means=MEANS, costs=costs, budget=budget)
+
+    spec = environment("multi_agent", of=of, per_bandit={"budget": [budget, 2 * budget], "prices": [SD, MEANS]})
+
+    assert spec.parameters["per_bandit"] == {
+        "budget": [[10.0, 20.0], [20.0, 40.0]],
+        "prices": [[2.0, 1.5, 0.5], [0.7, 0.4, 0.9]],
+    }
+
+
+def test_constraints_of_the_bandits_follow_the_arms():
+    of = environment("structured", of=environment("gaussian", means=MEANS))
+    constraints = pd.DataFrame([{"a": 1.0, "b": 0.0, "c": -1.0, "limit": 2.0}])
+
+    spec = environment("multi_agent", of=of, per_bandit={"constraints": [constraints, 2 * constraints]})
+
+    assert spec.parameters["per_bandit"]["constraints"] == [[[0.0, -1.0, 1.0, 2.0]], [[0.0, -2.0, 2.0, 4.0]]]
