@@ -281,13 +281,26 @@ def test_environment_columns_end_with_the_answer(n_learners):
     assert not lines
 
 
-def test_log_that_changes_the_state_causes_a_warning_in_a_best_arm_run():
-    class Resetting(Laboratory):
-        def log(self):
-            spent, self.spent = self.spent, 0
-            return {"spent": spent}
+class Resetting(Laboratory):
+    def log(self):
+        spent, self.spent = self.spent, 0
+        return {"spent": spent}
 
-    assert "'spent' from log() changes with each call" in play(Resetting, Impatient)[1][-1]
+
+def test_log_that_changes_the_state_is_refused_if_replications_answer_at_different_times():
+    with pytest.raises(PlayError, match=r"'spent' from log\(\) changes with each call"):
+        play(Resetting, Impatient)
+
+
+def test_log_may_change_the_state_if_all_replications_answer_in_one_round():
+    class Punctual(Impatient):
+        def __init__(self, n_arms):
+            self.left = 5
+
+    rows, lines = play(Resetting, Punctual)
+
+    assert rows["spent"].tolist() == [35] * 3
+    assert not lines
 
 
 def test_column_with_the_name_of_a_best_arm_column_is_left_out_with_a_warning():

@@ -11,7 +11,6 @@ from collections.abc import Callable
 import numpy as np
 
 from ...errors import PlayError
-from ...errors.doubts import add_doubt
 from ...numerics.arrays import BoolArray, FloatArray
 from .agent_log import Columns, SystemColumn
 
@@ -40,7 +39,7 @@ class EnvironmentColumns:
     def freeze(self, t: int, stopped: BoolArray) -> None:
         """Keep the values of round t for the plays that ``stopped`` marks, in the shape of a reward."""
         self._update(t)
-        if not self._has_stopped.any():
+        if not self._has_stopped.any() and not stopped.all():
             self._check_repeatable(t)
         self._has_stopped |= stopped
 
@@ -60,12 +59,12 @@ class EnvironmentColumns:
         return np.where(self._has_stopped, self._columns[name], values)
 
     def _check_repeatable(self, t: int) -> None:
-        """Warn of a ``log`` that changes the state: one replication's answer would then affect the others."""
+        """Refuse a ``log`` that changes the state: one replication's answer would then affect the others."""
         for name, values in self._call_log(t).items():
             if not np.array_equal(values, self._columns.get(name, values), equal_nan=True):
-                add_doubt(
+                raise PlayError(
                     f"'{name}' from log() changes with each call, but a best-arm run calls log() whenever a "
-                    "replication answers: let log() change no state"
+                    "replication answers: let log() only read the state, and return totals"
                 )
 
     def _call_log(self, t: int) -> Columns:
