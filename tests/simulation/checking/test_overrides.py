@@ -11,8 +11,19 @@ import numba
 import numpy as np
 import pytest
 
-from bandits import Streams, agent, environment, index_policy, register_agent, register_environment, simulate
-from bandits.agents import IMED, KLUCB, MOSS, UCB1, BayesUCB, EpsilonGreedy, LinUCB, ThompsonBeta, ThompsonGaussian
+from bandits import Problem, Streams, agent, environment, index_policy, register_agent, register_environment, simulate
+from bandits.agents import (
+    IMED,
+    KLUCB,
+    MOSS,
+    UCB1,
+    BayesUCB,
+    EpsilonGreedy,
+    LinUCB,
+    PooledUCB,
+    ThompsonBeta,
+    ThompsonGaussian,
+)
 from bandits.environments import Bernoulli
 from bandits.errors import BadParameter, PlayError, UsageError
 from bandits.fast_paths import stands_for
@@ -249,6 +260,36 @@ def test_thinning_refuses_posteriors_that_a_subclass_has_changed():
 def test_index_that_is_returned_is_refused():
     with pytest.raises(PlayError, match=r"use out\[:\] ="):
         play(COINS, make_discounted_agent(UCB1, index=lambda self, t, out: self.mean), compiled=False)
+
+
+@pytest.mark.parametrize("base", [UCB1, PooledUCB])
+def test_index_that_is_nan_between_recorded_rounds_is_refused(base):
+    def index(self, t, out):
+        base.index(self, t, out)
+        if t == 100:
+            out[1] = np.nan
+
+    graph = environment("gaussian_side_observations", means=[0.3, 0.6, 0.55], graph="cycle", sigma=1.0)
+    with pytest.raises(PlayError, match="index is NaN"):
+        play(graph, agent(type("Gap", (base,), {"index": index})), compiled=False)
+
+
+def test_index_of_a_sleeping_arm_may_be_nan():
+    def mark_absent(t):
+        return np.array([[t > 50], [False], [False]]).repeat(2, axis=1)
+
+    class Marking(UCB1):
+        def index(self, t, out):
+            super().index(t, out)
+            out[mark_absent(t)] = np.nan
+
+    player = Marking(Problem(n_arms=3, reward_range=(0.0, 1.0), absent=mark_absent), Streams(0, 2))
+    for t in range(1, 61):
+        action = player.act(t)
+        player.learn_each(t, action, np.where(action == 2, 0.0, 1.0))
+
+    assert player.pulls[0].min() > 1
+    assert action.tolist() == [1, 1]
 
 
 @pytest.mark.slow
