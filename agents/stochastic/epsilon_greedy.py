@@ -104,7 +104,7 @@ class EpsilonGreedy(IndexPolicy):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._has_initial and self._problem.absent is not None:  # an arm that is added later is not tried first
-            fill_index(self.index, t, self._index, self.pulls)
+            fill_index(self.index, t, self._index, self.pulls, self._problem.absent)
             action = self.largest(t, self._index)
         else:
             action = super().act(t)
