@@ -109,7 +109,11 @@ def _find_shapes(of: Spec, path: str, values: Any) -> str:
 
 def _find_fixed_order(of: Spec, table: Mapping[str, Any]) -> dict[str, Labels]:
     """Return, by axis, the labels of what ``per_bandit`` leaves unchanged: a graph, table, layer or parameter."""
-    order = _merge_labels({name: labels for name, labels in of.labels.items() if name not in table})
+    by_path = {
+        "of." * depth + name: labels for depth, layer in enumerate(of.layers) for name, labels in layer.labels.items()
+    }
+    order = _merge_labels({path: labels for path, labels in by_path.items() if path not in table})
+
     names_arms = of.inner_environment or of.takes("graph") or (of.built_in and of.takes("scores"))
     if names_arms and (arms := find_arm_labels(of)):
         order[ARM] = arms

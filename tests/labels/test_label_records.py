@@ -94,3 +94,14 @@ def test_constraints_of_the_bandits_follow_the_arms():
     spec = environment("multi_agent", of=of, per_bandit={"constraints": [constraints, 2 * constraints]})
 
     assert spec.parameters["per_bandit"]["constraints"] == [[[0.0, -1.0, 1.0, 2.0]], [[0.0, -2.0, 2.0, 4.0]]]
+
+
+def test_limits_of_the_bandits_follow_the_rows_of_an_environment_inside_a_layer():
+    rows = pd.DataFrame([MEANS, SD], index=["first", "second"])
+    limits = pd.Series({"second": 9.0, "first": 5.0})
+    inner = environment("structured", of=environment("gaussian", means=MEANS), rows=rows, limits=limits)
+    of = environment("graph_feedback", of=inner, graph="cycle")
+
+    spec = environment("multi_agent", of=of, per_bandit={"of.limits": [limits, 2 * limits]})
+
+    assert spec.parameters["per_bandit"]["of.limits"] == [[5.0, 9.0], [10.0, 18.0]]
