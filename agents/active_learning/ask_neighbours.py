@@ -28,7 +28,7 @@ from .._rewards import need_unit_interval
 __all__ = ["AskNeighbours"]
 
 
-@register_agent("ask_neighbours", source="this project")
+@register_agent("ask_neighbours", source="this project", assumes=["pool_of_items"])
 class AskNeighbours(ScorePolicy):
     """Nearest-neighbour baseline for error discovery: queries near earlier finds; rewards in [0, 1].
 

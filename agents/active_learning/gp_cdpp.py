@@ -41,7 +41,7 @@ PATTERN_SIZE = 10  # number of linked errors that complete a pattern
 DELTA_SQUARED = 2e-12  # delta^2 of [1], from which the widths of the kernel follow
 
 
-@register_agent("gp_cdpp", source="Nguyen and Nguyen (2023)")
+@register_agent("gp_cdpp", source="Nguyen and Nguyen (2023)", assumes=["pool_of_items"])
 class GPCDPP:
     """GP-CDPP: error discovery with a Gaussian process and a determinantal point process for diversity.
 

@@ -34,13 +34,14 @@ from bandits.numerics.kernels import exp, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import FULL_RANGE
 from .._rewards import need_unit_interval
 from ._adversarial import DrawnArm
 
 __all__ = ["EXP3S"]
 
 
-@register_agent("exp3_s", source="Auer et al. (2002), Section 8")
+@register_agent("exp3_s", source="Auer et al. (2002), Section 8", assumes=[FULL_RANGE])
 @keeps_compiled_loop
 class EXP3S(DrawnArm):
     """EXP3.S: exponential weights for non-stationary bandits whose best arm switches; rewards in [0, 1].

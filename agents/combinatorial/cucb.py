@@ -22,13 +22,14 @@ from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import UNSORTED_ARMS
 from .._estimates import where_observed
 from ._lists import ListPolicy
 
 __all__ = ["CUCB"]
 
 
-@register_agent("cucb", source="Chen, Wang and Yuan (2013), Alg. 1")
+@register_agent("cucb", source="Chen, Wang and Yuan (2013), Alg. 1", assumes=[UNSORTED_ARMS])
 class CUCB(ListPolicy):
     """Combinatorial UCB (CUCB) with semi-bandit feedback: top-M arms, paths or matchings.
 

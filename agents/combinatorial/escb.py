@@ -54,7 +54,7 @@ def choose(mean: FloatArray, rate: FloatArray, factor: float, lists: IntArray, o
             out[i, b] = lists[best, i]
 
 
-@register_agent("escb", source="Combes et al. (2015), ESCB-2")
+@register_agent("escb", source="Combes et al. (2015), ESCB-2", assumes=["unsorted_arms"])
 class ESCB(ListPolicy):
     """ESCB: combinatorial semi-bandits with one upper confidence bound for each whole slate.
 

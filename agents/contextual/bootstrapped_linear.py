@@ -24,11 +24,12 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import knows_norm
 from ._linear import as_arm_features, resolve_parameter_norm
 from ._oracles.oracle import OraclePolicy, refuse_with_oracle
 from ._regression.packed import take
@@ -40,7 +41,14 @@ DOUBLE_OR_NOTHING = np.array([0.5, 0.5])
 POISSON = np.array([0.36787944117144233 * sum(1 / math.factorial(i) for i in range(n)) for n in range(1, 17)])
 
 
-@register_agent("bootstrapped_linear", source="Eckles and Kaptein (2014)")
+@register_agent(
+    "bootstrapped_linear",
+    source="Eckles and Kaptein (2014)",
+    assumes=[
+        Assumption("no_offset", unless=knows_norm, use="lin_ts_auto"),
+        Assumption("unit_scale_if_unbounded", unless=knows_norm, use="lin_ts_auto"),
+    ],
+)
 class BootstrappedLinear(OraclePolicy):
     """Bootstrap Thompson sampling (bagging): greedy on one of J ridge regressions or scikit-learn oracles.
 

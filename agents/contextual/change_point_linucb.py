@@ -32,11 +32,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.numerics.kernels import inner_products, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
+from .._assumptions import has_range, has_wide_prior, knows_norm
 from .._rewards import noise_scale
 from ._arithmetic import logarithms
 from ._linear import LinearPolicy, as_arm_features, resolve_parameter_norm
@@ -45,7 +46,11 @@ from ._regression.ridge import Ridge
 __all__ = ["ChangePointLinUCB"]
 
 
-@register_agent("change_point_linucb", source="Wu, Iyer and Wang (2018), after third-party code")
+@register_agent(
+    "change_point_linucb",
+    source="Wu, Iyer and Wang (2018), after third-party code",
+    assumes=[Assumption("no_offset", unless=has_wide_prior), Assumption("unit_size", unless=[knows_norm, has_range])],
+)
 class ChangePointLinUCB(LinearPolicy):
     """Change-point LinUCB (dLinUCB, dynamic LinUCB): replaces models that fail tests, for abrupt changes.
 

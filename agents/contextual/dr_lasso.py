@@ -32,6 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.simulation.wrappers.slate import SLATES
 
+from .._assumptions import LASSO
 from .._policy import Tie
 from ._lasso import LassoPolicy
 from ._regression.lasso import descend
@@ -39,7 +40,7 @@ from ._regression.lasso import descend
 __all__ = ["DRLasso"]
 
 
-@register_agent("dr_lasso", source="Kim and Paik (2019), after third-party code")
+@register_agent("dr_lasso", source="Kim and Paik (2019), after third-party code", assumes=[*LASSO, "no_offset"])
 class DRLasso(LassoPolicy):
     """Doubly-robust (DR) Lasso bandit: uniform exploration for high-dimensional linear bandits with a sparse parameter.
 

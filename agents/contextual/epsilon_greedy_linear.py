@@ -16,20 +16,29 @@ from __future__ import annotations
 
 from typing import Any
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 
+from .._assumptions import UNSORTED_ARMS
 from ..stochastic.epsilon_greedy import explore, redraw_absent_arms
 from ._oracles.oracle import OraclePolicy
 
 __all__ = ["EpsilonGreedyLinear"]
 
 
-@register_agent("epsilon_greedy_linear", source="folklore; with decay after Langford and Zhang (2007)")
+@register_agent(
+    "epsilon_greedy_linear",
+    source="folklore; with decay after Langford and Zhang (2007)",
+    assumes=[
+        Assumption("no_offset", unless="oracle", use="linucb_auto"),
+        Assumption("rare_ties", shuffle=True),
+        UNSORTED_ARMS,
+    ],
+)
 @keeps_compiled_loop
 class EpsilonGreedyLinear(OraclePolicy):
     """Epsilon-greedy for contextual bandits: uniform exploration, with ridge regression or any scikit-learn oracle.

@@ -29,10 +29,11 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import is_noiseless
 from .._estimates import average
 from ._commit import QueryAndCommit, get_largest_noise, require_fixed_features
 
@@ -41,7 +42,11 @@ __all__ = ["GOptimal", "g_optimal_design"]
 _MAX_STEPS = 100_000
 
 
-@register_agent("g_optimal", source="Lattimore, Szepesvari and Weisz (2020), Sect. 3")
+@register_agent(
+    "g_optimal",
+    source="Lattimore, Szepesvari and Weisz (2020), Sect. 3",
+    assumes=[Assumption("unit_scale", unless=["accuracy", is_noiseless])],
+)
 class GOptimal(QueryAndCommit):
     """G-optimal design for misspecified linear bandits: commits to the best arm of a least-squares fit.
 

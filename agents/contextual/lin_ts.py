@@ -36,6 +36,7 @@ from bandits.numerics.kernels import inner_products, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import LIN_TS
 from .._rewards import NoiseLevel
 from ._linear import LinearPolicy, as_arm_features, choose_prior
 from ._regression.ridge import Posterior
@@ -43,7 +44,7 @@ from ._regression.ridge import Posterior
 __all__ = ["LinTS"]
 
 
-@register_agent("lin_ts", source="Agrawal and Goyal (2013), Alg. 1")
+@register_agent("lin_ts", source="Agrawal and Goyal (2013), Alg. 1", assumes=LIN_TS)
 @keeps_compiled_loop
 class LinTS(LinearPolicy):
     """LinTS: Thompson sampling for linear contextual bandits, with a Gaussian posterior.

@@ -36,6 +36,7 @@ from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
+from .._assumptions import LINUCB
 from .._policy import Tie, select_largest
 from .._rewards import NoiseLevel, reward_scale, warn_of_unknown_scale
 from ._linear import LinearPolicy, add_widths, as_arm_features, resolve_parameter_norm
@@ -44,7 +45,7 @@ from ._regression.own_rounds import learn_each, predict_each
 __all__ = ["LinUCB", "LinUCBDisjoint"]
 
 
-@register_agent("linucb", source="Li et al. (2010), Sect. 3")
+@register_agent("linucb", source="Li et al. (2010), Sect. 3", assumes=LINUCB)
 @keeps_compiled_loop
 class LinUCB(LinearPolicy):
     """LinUCB: upper confidence bounds for linear contextual bandits, with one model shared by all arms.
@@ -115,7 +116,7 @@ class LinUCB(LinearPolicy):
         learn_each(self.models, rounds, lanes, arms, self._x, rewards)
 
 
-@register_agent("linucb_disjoint", source="Li et al. (2010), Alg. 1")
+@register_agent("linucb_disjoint", source="Li et al. (2010), Alg. 1", assumes=LINUCB)
 class LinUCBDisjoint(LinUCB):
     """Disjoint LinUCB: upper confidence bounds for linear contextual bandits, with one model per arm.
 

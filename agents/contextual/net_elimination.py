@@ -29,7 +29,7 @@ import math
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
@@ -42,7 +42,11 @@ MOST_POINTS = 5_000_000
 _BLOCK = 4096
 
 
-@register_agent("net_elimination", source="this project; setting and rate of Dong and Yang (2023)")
+@register_agent(
+    "net_elimination",
+    source="this project; setting and rate of Dong and Yang (2023)",
+    assumes=[Assumption("unit_scale", unless="epsilon")],
+)
 class NetElimination(QueryAndCommit):
     """Epsilon-net search (derived) for sparse misspecified linear bandits: queries arms, then commits.
 

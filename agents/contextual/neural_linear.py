@@ -23,7 +23,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from bandits import register_agent
+from bandits import Assumption, register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
@@ -35,7 +35,11 @@ from .lin_ts import LinTS
 __all__ = ["NeuralLinear"]
 
 
-@register_agent("neural_linear", source="Riquelme, Tucker and Snoek (2018), Sect. 3")
+@register_agent(
+    "neural_linear",
+    source="Riquelme, Tucker and Snoek (2018), Sect. 3",
+    assumes=[Assumption("wide_prior", unless="scale")],
+)
 class NeuralLinear(NeuralPolicy):
     """NeuralLinear: linear Thompson sampling on the last hidden layer of a neural network.
 

@@ -32,7 +32,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits import register_agent
+from bandits import Assumption, register_agent
 from bandits.numerics.arrays import full
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
@@ -46,7 +46,11 @@ from ._networks.trained import NeuralPolicy
 __all__ = ["NeuralThompson", "NeuralUCB"]
 
 
-@register_agent("neural_ucb", source="Zhou, Li and Gu (2020), Alg. 1, with the diagonal of Z")
+@register_agent(
+    "neural_ucb",
+    source="Zhou, Li and Gu (2020), Alg. 1, with the diagonal of Z",
+    assumes=[Assumption("wide_prior", unless="scale")],
+)
 class NeuralUCB(NeuralPolicy):
     """NeuralUCB: neural contextual bandits, with confidence widths from the network's gradient.
 
@@ -115,7 +119,11 @@ class NeuralUCB(NeuralPolicy):
         return mean + offset
 
 
-@register_agent("neural_thompson", source="Zhang, Zhou, Li and Gu (2021), Alg. 1, with the diagonal of Z")
+@register_agent(
+    "neural_thompson",
+    source="Zhang, Zhou, Li and Gu (2021), Alg. 1, with the diagonal of Z",
+    assumes=[Assumption("wide_prior", unless="scale")],
+)
 class NeuralThompson(NeuralUCB):
     """NeuralTS: neural Thompson sampling, with posterior variances from the network's gradient.
 

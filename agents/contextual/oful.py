@@ -28,19 +28,28 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 
+from .._assumptions import has_moderate_rewards, has_wide_prior, knows_norm
 from .._rewards import NoiseLevel
 from ._linear import LinearPolicy, resolve_feature_norm, resolve_parameter_norm, scale_radius
 
 __all__ = ["OFUL"]
 
 
-@register_agent("oful", source="Abbasi-Yadkori, Pal and Szepesvari (2011), Fig. 1")
+@register_agent(
+    "oful",
+    source="Abbasi-Yadkori, Pal and Szepesvari (2011), Fig. 1",
+    assumes=[
+        Assumption("no_offset", unless=has_wide_prior, use="linucb_auto"),
+        Assumption("unit_scale_if_unbounded", unless=knows_norm, use="linucb_auto", use_if=has_moderate_rewards),
+        Assumption("equal_noise", unless="scale", use="lin_ts_auto"),
+    ],
+)
 class OFUL(LinearPolicy):
     """OFUL: optimism in the face of uncertainty for linear bandits, with a confidence ellipsoid.
 

@@ -25,6 +25,7 @@ from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, Problem
 
+from .._assumptions import LASSO
 from .._policy import Tie
 from ._lasso import LassoPolicy
 from ._regression.lasso import descend
@@ -32,7 +33,7 @@ from ._regression.lasso import descend
 __all__ = ["SALasso"]
 
 
-@register_agent("sa_lasso", source="Oh, Iyengar and Zeevi (2021), after the authors' code")
+@register_agent("sa_lasso", source="Oh, Iyengar and Zeevi (2021), after the authors' code", assumes=LASSO)
 @keeps_compiled_loop
 class SALasso(LassoPolicy):
     """Sparsity-agnostic (SA) Lasso bandit: greedy play for high-dimensional linear bandits with a sparse parameter.

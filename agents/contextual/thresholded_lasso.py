@@ -28,6 +28,7 @@ from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, Problem
 
+from .._assumptions import LASSO
 from .._policy import Tie
 from ._lasso import LassoPolicy
 from ._regression.lasso import descend
@@ -35,7 +36,9 @@ from ._regression.lasso import descend
 __all__ = ["ThresholdedLasso"]
 
 
-@register_agent("thresholded_lasso", source="Ariu, Abe and Proutiere (2022), after the authors' code")
+@register_agent(
+    "thresholded_lasso", source="Ariu, Abe and Proutiere (2022), after the authors' code", assumes=[*LASSO, "no_offset"]
+)
 @keeps_compiled_loop
 class ThresholdedLasso(LassoPolicy):
     """Thresholded (TH) Lasso bandit: greedy least squares on the estimated support of a sparse parameter.

@@ -30,6 +30,7 @@ from bandits.numerics.kernels import exp, kernel, lane_of, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import UNSORTED_ARMS
 from ..best_arm._identify import check_delta
 from ._duels import Duellist, compute_evidence, count_duel
 
@@ -116,7 +117,9 @@ def bet(
         answer[b] = survivor * n + survivor if n_active == 1 else -1
 
 
-@register_agent("dueling_elimination", source="derived: a bet by Laplace's rule; Ville's inequality")
+@register_agent(
+    "dueling_elimination", source="derived: a bet by Laplace's rule; Ville's inequality", assumes=[UNSORTED_ARMS]
+)
 class DuelingElimination(Duellist):
     """Dueling elimination: identifies the Condorcet winner with fixed confidence, and stops.
 

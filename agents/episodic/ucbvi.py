@@ -24,7 +24,7 @@ import math
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
@@ -71,7 +71,12 @@ def lower_values(
                         policy[h, s, b] = a
 
 
-@register_agent("ucbvi", source="Azar, Osband and Munos (2017), Alg. 1 to 3", version=2)
+@register_agent(
+    "ucbvi",
+    source="Azar, Osband and Munos (2017), Alg. 1 to 3",
+    version=2,
+    assumes=[Assumption("many_episodes", unless="c", use="ucbvi_practical")],
+)
 class UCBVI(Planner):
     """UCBVI: optimistic value iteration with the exploration bonus of the proof; bounded rewards.
 

@@ -30,7 +30,7 @@ from ._broadcast import Broadcast
 __all__ = ["BroadcastThompson"]
 
 
-@register_agent("broadcast_thompson", source="this project; after Thompson (1933)")
+@register_agent("broadcast_thompson", source="this project; after Thompson (1933)", assumes=["equal_means"])
 class BroadcastThompson(Broadcast):
     """Broadcast Thompson sampling: learners send every sample to their neighbours, and pool all that they know."""
 

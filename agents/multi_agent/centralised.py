@@ -27,6 +27,7 @@ from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.simulation.playing.pairing import build_arriving_copies, build_copies
 from bandits.simulation.specs import Spec
 
+from .._assumptions import POOLED_OBJECTIVE
 from ._population import require_field
 
 __all__ = ["Centralised"]
@@ -38,7 +39,7 @@ _TURNS = Layer(
 )
 
 
-@register_agent("centralised", source="this project")
+@register_agent("centralised", source="this project", assumes=["equal_activity", POOLED_OBJECTIVE])
 class Centralised:
     """Centralised reference with any agent as the learner: one copy for each bandit learns from all its rewards.
 

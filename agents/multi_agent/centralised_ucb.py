@@ -23,6 +23,7 @@ from bandits.numerics.kernels import HUGE
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import POOLED_OBJECTIVE
 from ..stochastic.ucb1 import inverse_roots
 from ._noise import ArmNoise
 from ._population import choose_slots, choose_with_unequal_noise, require_field, reward_width, update_slots
@@ -30,7 +31,12 @@ from ._population import choose_slots, choose_with_unequal_noise, require_field,
 __all__ = ["CentralisedUCB"]
 
 
-@register_agent("centralised_ucb", source="this project; UCB of Audibert, Munos and Szepesvari (2009)", version=2)
+@register_agent(
+    "centralised_ucb",
+    source="this project; UCB of Audibert, Munos and Szepesvari (2009)",
+    version=2,
+    assumes=[POOLED_OBJECTIVE],
+)
 class CentralisedUCB(ArmNoise):
     """Centralised UCB: one UCB per bandit on the rewards of all its learners; a baseline without gossip.
 

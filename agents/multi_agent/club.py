@@ -27,13 +27,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.network import Plays
 from bandits.network.edges import Edges, complete_edges, pairs_to_edges
 from bandits.numerics.kernels import inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import TEAM_LINUCB
 from ._linear import LinearLearners, add_to_model, add_to_statistic, fit_model
 
 __all__ = ["CLUB"]
@@ -58,7 +59,15 @@ class Clustering(NamedTuple):
     models: FloatArray
 
 
-@register_agent("club", source="Gentile, Li and Zappella (2014), from memory")
+@register_agent(
+    "club",
+    source="Gentile, Li and Zappella (2014), from memory",
+    assumes=[
+        *TEAM_LINUCB,
+        Assumption("unit_scale", unless="alpha2"),
+        Assumption("equal_noise", unless="alpha", use="linucb_auto"),
+    ],
+)
 class CLUB(LinearLearners):
     """CLUB: online clustering of linear bandits; a recommender pools the rewards of users whose estimates agree.
 

@@ -50,7 +50,7 @@ from ._records import MAX_SLOTS, Records
 __all__ = ["ClusteredThompson"]
 
 
-@register_agent("clustered_thompson", source="this project", version=3)
+@register_agent("clustered_thompson", source="this project", version=3, assumes=["noise_of_clicks"])
 class ClusteredThompson(ArmNoise):
     """Clustered Thompson sampling: learners gossip statistics, find who shares their bandit, and borrow robustly.
 

@@ -30,13 +30,16 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import CONSENSUS, FULL_RANGE
 from .._rewards import need_unit_interval
 from ._consensus import Consensus, choose_largest, flatten_lanes
 
 __all__ = ["ConsensusThompson"]
 
 
-@register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021)", version=4)
+@register_agent(
+    "consensus_thompson", source="after Lalitha and Goldsmith (2021)", version=4, assumes=[*CONSENSUS, FULL_RANGE]
+)
 @keeps_compiled_loop
 class ConsensusThompson(Consensus):
     """Consensus Thompson sampling: decentralised learners average their posteriors with their neighbours."""

@@ -42,13 +42,16 @@ from bandits.numerics.kernels import copy_vector, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import CONSENSUS
 from ._consensus import Consensus, add_rewards, flatten_lanes
 from ._population import require_field
 
 __all__ = ["DDUCB"]
 
 
-@register_agent("dducb", source="Martinez-Rubio, Kanade and Rebeschini (2019), after their code", version=2)
+@register_agent(
+    "dducb", source="Martinez-Rubio, Kanade and Rebeschini (2019), after their code", version=2, assumes=CONSENSUS
+)
 @keeps_compiled_loop
 class DDUCB(Consensus):
     """DDUCB (decentralised delayed UCB): learners mix their statistics in stages, with Chebyshev acceleration.

@@ -25,12 +25,13 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.network import Plays
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import POOLED_OBJECTIVE, TEAM_LINUCB
 from ._linear import LinearLearners, add_to_model, add_to_statistic, fit_model
 from ._population import require_field
 
@@ -44,7 +45,11 @@ class _Transfer(NamedTuple):
     statistics: FloatArray
 
 
-@register_agent("dis_linucb", source="Wang, Hu, Chen and Wang (2020), after third-party code")
+@register_agent(
+    "dis_linucb",
+    source="Wang, Hu, Chen and Wang (2020), after third-party code",
+    assumes=[*TEAM_LINUCB, POOLED_OBJECTIVE, Assumption("equal_noise", unless="alpha")],
+)
 class DisLinUCB(LinearLearners):
     """DisLinUCB: federated LinUCB, whose learners pool their statistics through a server when they have learnt enough.
 

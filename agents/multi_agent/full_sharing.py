@@ -19,6 +19,7 @@ from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 
+from .._assumptions import POOLED_OBJECTIVE
 from ..stochastic.thompson_beta import all_binary
 from ._population import require_field
 from .centralised_ucb import CentralisedUCB
@@ -26,7 +27,12 @@ from .centralised_ucb import CentralisedUCB
 __all__ = ["FullSharing"]
 
 
-@register_agent("full_sharing", source="this project; UCB of Audibert, Munos and Szepesvari (2009)", version=2)
+@register_agent(
+    "full_sharing",
+    source="this project; UCB of Audibert, Munos and Szepesvari (2009)",
+    version=2,
+    assumes=[POOLED_OBJECTIVE],
+)
 class FullSharing(CentralisedUCB):
     """Full-communication baseline: each learner plays UCB on the rewards of all learners of its bandit.
 

@@ -28,12 +28,13 @@ from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 
+from .._assumptions import ONE_BANDIT
 from ._gossip import GosineBase, find_most_played, keep_winner
 
 __all__ = ["Gosine"]
 
 
-@register_agent("gosine", source="Chawla et al. (2020), Alg. 1", version=2)
+@register_agent("gosine", source="Chawla et al. (2020), Alg. 1", version=2, assumes=[ONE_BANDIT])
 @keeps_compiled_loop
 class Gosine(GosineBase):
     """GosInE (gossiping insert-eliminate): decentralised learners of one bandit recommend arms by gossip.

@@ -23,13 +23,14 @@ from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 
+from .._assumptions import ONE_BANDIT
 from ._gossip import GosineBase
 from ._phases import phase_end
 
 __all__ = ["GosineAsync"]
 
 
-@register_agent("gosine_async", source="Chawla et al. (2020), asynchronous variant", version=2)
+@register_agent("gosine_async", source="Chawla et al. (2020), asynchronous variant", version=2, assumes=[ONE_BANDIT])
 @keeps_compiled_loop
 class GosineAsync(GosineBase):
     """Asynchronous GosInE: gossip among learners whose phases have random lengths.

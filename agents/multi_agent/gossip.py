@@ -28,7 +28,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.network import Design
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, unsigned
@@ -47,7 +47,12 @@ from ._sticky import Sticky, assign_sticky_sets, compute_sticky_sizes, describe_
 __all__ = ["GossipWrapper"]
 
 
-@register_agent("gossip", source="this project; after Chawla, Sankararaman, Ganesh and Shakkottai (2020)", version=2)
+@register_agent(
+    "gossip",
+    source="this project; after Chawla, Sankararaman, Ganesh and Shakkottai (2020)",
+    version=2,
+    assumes=[Assumption("even_sticky_sets", tune={"sticky": "random"})],
+)
 class GossipWrapper:
     """Gossip with any agent as the learner: it plays its sticky arms and the arms that partners have recommended.
 

@@ -28,13 +28,14 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import POOLED_OBJECTIVE
 from ._consensus import flatten_lanes
 from .consensus_ucb import ConsensusUCB
 
 __all__ = ["GossipUCB"]
 
 
-@register_agent("gossip_ucb", source="after Zhu, Zhu, Liu and Liu (2021), from memory")
+@register_agent("gossip_ucb", source="after Zhu, Zhu, Liu and Liu (2021), from memory", assumes=[POOLED_OBJECTIVE])
 @keeps_compiled_loop
 class GossipUCB(ConsensusUCB):
     """Gossip UCB for the federated bandit: learners on different bandits find the arm that is best on average.

@@ -29,12 +29,13 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.network import Plays
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import TEAM_LINUCB
 from ._linear import LinearLearners, add_to_model, add_to_statistic, fit_model
 from .club import compute_width, measure_distance
 
@@ -59,7 +60,11 @@ class Clusters(NamedTuple):
     sizes: IntArray
 
 
-@register_agent("sclub", source="Li, Chen, Li and Leung (2019), after their code")
+@register_agent(
+    "sclub",
+    source="Li, Chen, Li and Leung (2019), after their code",
+    assumes=[*TEAM_LINUCB, Assumption("unit_scale", unless="alpha_theta")],
+)
 class SCLUB(LinearLearners):
     """SCLUB: set-based online clustering of linear bandits; a recommender splits and merges clusters of users.
 

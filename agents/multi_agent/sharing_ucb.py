@@ -83,7 +83,7 @@ class State(NamedTuple):
     rounds_left: FloatArray
 
 
-@register_agent("sharing_ucb", source="this project", version=2)
+@register_agent("sharing_ucb", source="this project", version=2, assumes=["noise_of_clicks"])
 class SharingUCB(ArmNoise):
     """Sharing UCB: learners gossip statistics, and play KL-UCB on all records, weighted by the probability of sharing.
 

@@ -21,7 +21,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import register_agent
+from bandits import Assumption, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
@@ -33,7 +33,12 @@ from ._pooled import PooledPolicy
 __all__ = ["PooledThompson"]
 
 
-@register_agent("pooled_thompson", source="this project; without side information Korda et al. (2013)", version=2)
+@register_agent(
+    "pooled_thompson",
+    source="this project; without side information Korda et al. (2013)",
+    version=2,
+    assumes=[Assumption("strong_observability", use="horizon_index")],
+)
 @keeps_compiled_loop
 class PooledThompson(PooledPolicy):
     """Thompson sampling with Gaussian posteriors that pool all side observations.

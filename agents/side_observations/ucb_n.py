@@ -20,13 +20,14 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.errors.doubts import add_doubt
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import RARE_TIES
 from .._policy import Tie
 from ._side_information import check_subclass_follows_graph, compute_precisions
 from .pooled_ucb import PooledUCB
@@ -34,7 +35,12 @@ from .pooled_ucb import PooledUCB
 __all__ = ["UCBN"]
 
 
-@register_agent("ucb_n", source="Caron et al. (2012), UCB-N", version=2)
+@register_agent(
+    "ucb_n",
+    source="Caron et al. (2012), UCB-N",
+    version=2,
+    assumes=[Assumption("unit_interval", unless="scale"), RARE_TIES],
+)
 @keeps_compiled_loop
 class UCBN(PooledUCB):
     """UCB-N: UCB1 on a feedback graph, with unweighted means of all side observations.

@@ -51,7 +51,7 @@ class Plan(NamedTuple):
     start: IntArray
 
 
-@register_agent("bayes_optimal", source="Berry and Fristedt (1985); dynamic programming")
+@register_agent("bayes_optimal", source="Berry and Fristedt (1985); dynamic programming", assumes=["full_range"])
 class BayesOptimal(CountingPolicy):
     """Bayes-optimal policy for two Bernoulli arms and a short horizon, by dynamic programming.
 

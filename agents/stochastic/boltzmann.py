@@ -19,13 +19,14 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 
+from .._assumptions import FEW_ARMS
 from .._rewards import noise_scale, warn_of_unknown_scale
 from ._opening import RandomisedIndexPolicy
 
@@ -34,7 +35,16 @@ __all__ = ["BoltzmannGumbel", "Softmax"]
 _TEMPERATURE = 0.1  # for means between 0 and 1
 
 
-@register_agent("softmax", source="Sutton and Barto (1998), Sect. 2.3", version=2)
+@register_agent(
+    "softmax",
+    source="Sutton and Barto (1998), Sect. 2.3",
+    version=2,
+    assumes=[
+        Assumption("declared_scale", tune="temperature", use="rb_sda"),
+        Assumption("close_unit_scale", unless="temperature", use="imed"),
+        FEW_ARMS,
+    ],
+)
 @keeps_compiled_loop
 class Softmax(RandomisedIndexPolicy):
     """Softmax (Boltzmann) exploration: plays arms in proportion to ``exp(mean / temperature)``.
@@ -56,7 +66,7 @@ class Softmax(RandomisedIndexPolicy):
         launch(perturb, self.mean, self._width, self._stream.exponentials(t, self.mean.shape[0]), out)
 
 
-@register_agent("boltzmann_gumbel", source="Cesa-Bianchi et al. (2017), Alg. 1", version=2)
+@register_agent("boltzmann_gumbel", source="Cesa-Bianchi et al. (2017), Alg. 1", version=2, assumes=[FEW_ARMS])
 @keeps_compiled_loop
 class BoltzmannGumbel(RandomisedIndexPolicy):
     """Boltzmann-Gumbel exploration: softmax with a temperature for each arm that falls with its pulls.

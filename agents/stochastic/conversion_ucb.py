@@ -31,6 +31,7 @@ from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import FEW_ARMS
 from .._estimates import average
 from .._policy import ScorePolicy
 from .._rewards import reward_interval
@@ -38,7 +39,7 @@ from .._rewards import reward_interval
 __all__ = ["ConversionUCB"]
 
 
-@register_agent("conversion_ucb", source="Vernade, Cappe and Perchet (2017), Sect. 5")
+@register_agent("conversion_ucb", source="Vernade, Cappe and Perchet (2017), Sect. 5", assumes=[FEW_ARMS])
 class ConversionUCB(ScorePolicy):
     """UCB for delayed feedback with censored conversions; rewards in [0, 1].
 

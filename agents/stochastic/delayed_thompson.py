@@ -31,6 +31,7 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import FULL_RANGE
 from .._index import IndexPolicy, check_prior
 from .._rewards import need_unit_interval
 from .delayed_ucb import Outstanding
@@ -38,7 +39,11 @@ from .delayed_ucb import Outstanding
 __all__ = ["DelayedThompson"]
 
 
-@register_agent("delayed_thompson", source="this project; after Desautels et al. (2014) and Joulani et al. (2013)")
+@register_agent(
+    "delayed_thompson",
+    source="this project; after Desautels et al. (2014) and Joulani et al. (2013)",
+    assumes=[FULL_RANGE],
+)
 @keeps_compiled_loop
 class DelayedThompson(IndexPolicy):
     """Thompson sampling for delayed feedback: pending plays count in the posterior; rewards in [0, 1].

@@ -31,6 +31,7 @@ from bandits.numerics.kernels import HUGE, count_pulls, kernel, lane_of, unsigne
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import DECLARED_SCALE, FEW_ARMS
 from .._index import IndexPolicy, Tie
 from .._rewards import reward_scale
 from .ucb1 import exploration_factor
@@ -69,7 +70,11 @@ class Outstanding:
         launch(remove_arrived, self.plays, self.older, action, lanes)
 
 
-@register_agent("delayed_ucb", source="this project; after Joulani et al. (2013) and Desautels et al. (2014)")
+@register_agent(
+    "delayed_ucb",
+    source="this project; after Joulani et al. (2013) and Desautels et al. (2014)",
+    assumes=[DECLARED_SCALE, FEW_ARMS],
+)
 @keeps_compiled_loop
 class DelayedUCB(IndexPolicy):
     """UCB1 for delayed feedback: counts pending plays, so that a batch is not spent on one arm.

@@ -28,6 +28,7 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import FULL_RANGE
 from .._capture import CapturedKernels
 from .._index import check_prior
 from .._policy import ScorePolicy
@@ -37,7 +38,7 @@ from .d_ucb import discount_factor, learn
 __all__ = ["DiscountedThompson"]
 
 
-@register_agent("discounted_thompson", source="Raj and Kalyani (2017), Alg. 1")
+@register_agent("discounted_thompson", source="Raj and Kalyani (2017), Alg. 1", assumes=[FULL_RANGE])
 @keeps_compiled_loop
 class DiscountedThompson(ScorePolicy, CapturedKernels):
     """Discounted Thompson sampling for non-stationary bandits; rewards in [0, 1].

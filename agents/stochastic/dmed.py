@@ -31,6 +31,7 @@ from bandits.numerics.kernels import argmax, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._assumptions import FEW_ARMS
 from .._estimates import where_observed
 from .._index import update_means
 from .._kl import Evidence
@@ -38,7 +39,7 @@ from .._kl import Evidence
 __all__ = ["DMED"]
 
 
-@register_agent("dmed", source="Honda and Takemura (2010), Sect. 3")
+@register_agent("dmed", source="Honda and Takemura (2010), Sect. 3", assumes=[FEW_ARMS])
 class DMED:
     """DMED (deterministic minimum empirical divergence): plays every arm that may still be optimal.
 

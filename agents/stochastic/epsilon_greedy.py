@@ -35,13 +35,14 @@ from bandits.numerics.philox import INTEGER_SERIES, UNIFORM_SERIES, Key, uniform
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
+from .._assumptions import EARLY_REWARDS, FEW_ARMS, RARE_TIES
 from .._index import IndexPolicy, Tie
 from .._policy import fill_index, leave_out
 
 __all__ = ["EpsilonGreedy"]
 
 
-@register_agent("epsilon_greedy", source="Auer et al. (2002), Fig. 3")
+@register_agent("epsilon_greedy", source="Auer et al. (2002), Fig. 3", assumes=[RARE_TIES, EARLY_REWARDS, FEW_ARMS])
 @keeps_compiled_loop
 class EpsilonGreedy(IndexPolicy):
     """Epsilon-greedy: the best empirical arm, with uniform exploration at a fixed or decaying rate.

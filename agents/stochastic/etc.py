@@ -21,13 +21,14 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import interpret_if, launch
 from bandits.numerics.kernels import kernel, lane_of, lean_kernel, log, power, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import FEW_ARMS
 from .._index import IndexPolicy, Tie, add_reward
 from .._requirements import require_horizon
 from .._rewards import warn_of_unknown_scale
@@ -35,7 +36,11 @@ from .._rewards import warn_of_unknown_scale
 __all__ = ["ETC"]
 
 
-@register_agent("etc", source="Lattimore and Szepesvari (2020), Alg. 1")
+@register_agent(
+    "etc",
+    source="Lattimore and Szepesvari (2020), Alg. 1",
+    assumes=[Assumption("declared_scale", tune="m", use="rb_sda"), FEW_ARMS],
+)
 @keeps_compiled_loop
 class ETC(IndexPolicy):
     """Explore-then-commit (ETC): plays every arm m times, then only the best empirical arm.

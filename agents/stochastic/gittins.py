@@ -24,11 +24,12 @@ from functools import lru_cache
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 
+from .._assumptions import FEW_ARMS, FULL_RANGE
 from .._index import CountingPolicy
 
 __all__ = ["Gittins"]
@@ -37,7 +38,9 @@ N_SURE_REWARDS = 500  # sure rewards, evenly spaced in [0, 1]
 MAX_PLAYS = 2000  # plays: the table takes 32 MB, and some seconds
 
 
-@register_agent("gittins", source="Gittins (1979)")
+@register_agent(
+    "gittins", source="Gittins (1979)", assumes=[FULL_RANGE, Assumption("early_rewards", shuffle=True), FEW_ARMS]
+)
 class Gittins(CountingPolicy):
     """Gittins index: the Bayes-optimal policy for discounted Bernoulli rewards.
 

@@ -41,6 +41,7 @@ from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigne
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import FEW_ARMS, FULL_RANGE
 from .._index import IndexPolicy, Tie, add_reward
 from .._kl import negative_entropy
 from .._rewards import need_unit_interval
@@ -74,7 +75,7 @@ class Detector(NamedTuple):
     everywhere: bool
 
 
-@register_agent("glr_kl_ucb", source="Besson et al. (2022), Alg. 1", version=2)
+@register_agent("glr_kl_ucb", source="Besson et al. (2022), Alg. 1", version=2, assumes=[FULL_RANGE, FEW_ARMS])
 class GLRKLUCB(IndexPolicy):
     """GLR-klUCB: KL-UCB with change point detection, for non-stationary bandits; rewards in [0, 1].
 

@@ -17,17 +17,22 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import register_agent
+from bandits import Assumption, register_agent
 from bandits.numerics.kernels import kernel
 from bandits.protocol import FloatArray
 
+from .._assumptions import NO_FEATURES
 from .._improvement import compute_knowledge_gradient
 from ._gaussian_process import ImprovingPolicy
 
 __all__ = ["GPKG"]
 
 
-@register_agent("gp_kg", source="Frazier, Powell and Dayanik (2009)")
+@register_agent(
+    "gp_kg",
+    source="Frazier, Powell and Dayanik (2009)",
+    assumes=[NO_FEATURES, Assumption("unsorted_arms", tune={"tie": "random"})],
+)
 class GPKG(ImprovingPolicy):
     """Knowledge gradient (KG): Bayesian optimisation with a Gaussian process and noisy rewards."""
 

@@ -31,12 +31,13 @@ from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 
+from .._assumptions import EARLY_REWARDS, GP_WIDTH
 from ._gaussian_process import SmoothPolicy, add_product, add_widths
 
 __all__ = ["GPUCB", "GPThompson"]
 
 
-@register_agent("gp_ucb", source="Srinivas et al. (2010), Alg. 1")
+@register_agent("gp_ucb", source="Srinivas et al. (2010), Alg. 1", assumes=[*GP_WIDTH, EARLY_REWARDS])
 class GPUCB(SmoothPolicy):
     """GP-UCB: Bayesian optimisation with upper confidence bounds from a Gaussian process over the arms.
 
@@ -61,7 +62,7 @@ class GPUCB(SmoothPolicy):
         add_widths(self.root, self.c * math.sqrt(beta), out)
 
 
-@register_agent("gp_thompson", source="Russo and Van Roy (2014)")
+@register_agent("gp_thompson", source="Russo and Van Roy (2014)", assumes=GP_WIDTH)
 class GPThompson(SmoothPolicy):
     """GP Thompson sampling: Bayesian optimisation with samples from a Gaussian process over the arms.
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import checks, register_agent
+from bandits import Assumption, checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel
@@ -28,7 +28,11 @@ from ..adversarial._adversarial import DrawnArm, exponential_weights
 __all__ = ["GradientBandit"]
 
 
-@register_agent("gradient_bandit", source="Sutton and Barto (2018), Sect. 2.8")
+@register_agent(
+    "gradient_bandit",
+    source="Sutton and Barto (2018), Sect. 2.8",
+    assumes=[Assumption("close_unit_scale", unless="rate", use="imed")],
+)
 @keeps_compiled_loop
 class GradientBandit(DrawnArm):
     """Gradient bandit: a softmax policy trained by stochastic gradient ascent on the reward.

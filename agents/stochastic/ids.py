@@ -21,13 +21,14 @@ from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 
+from .._assumptions import FULL_RANGE
 from .._index import CountingPolicy
 from .._information import choose_by_ids
 
 __all__ = ["IDS"]
 
 
-@register_agent("ids", source="Russo and Van Roy (2018)")
+@register_agent("ids", source="Russo and Van Roy (2018)", assumes=[FULL_RANGE, "early_rewards"])
 class IDS(CountingPolicy):
     """Information-directed sampling (IDS): trades regret against information gain; rewards in [0, 1].
 

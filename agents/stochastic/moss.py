@@ -26,6 +26,7 @@ from bandits.numerics.kernels import copy_matrix, inline, kernel, lane_of, log, 
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import FEW_ARMS
 from .._estimates import describe_outdated
 from .._index import IndexPolicy, Tie, add_reward
 from .._rewards import twice_sub_gaussian
@@ -33,7 +34,7 @@ from .._rewards import twice_sub_gaussian
 __all__ = ["MOSS"]
 
 
-@register_agent("moss", source="Audibert and Bubeck (2009), Sect. 2")
+@register_agent("moss", source="Audibert and Bubeck (2009), Sect. 2", assumes=[FEW_ARMS])
 @keeps_compiled_loop
 class MOSS(IndexPolicy):
     """MOSS: minimax optimal UCB, whose bonus vanishes after T / K pulls of an arm.

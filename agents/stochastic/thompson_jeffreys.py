@@ -24,6 +24,7 @@ from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._assumptions import FEW_ARMS
 from .._families import find_family
 from .._rewards import build_reward_error
 from ._opening import RandomisedIndexPolicy
@@ -31,7 +32,7 @@ from ._opening import RandomisedIndexPolicy
 __all__ = ["ThompsonJeffreys"]
 
 
-@register_agent("thompson_jeffreys", source="Korda et al. (2013), Alg. 1", version=2)
+@register_agent("thompson_jeffreys", source="Korda et al. (2013), Alg. 1", version=2, assumes=[FEW_ARMS])
 class ThompsonJeffreys(RandomisedIndexPolicy):
     """Thompson sampling for exponential, gamma, Poisson and Pareto rewards, with the Jeffreys prior."""
 

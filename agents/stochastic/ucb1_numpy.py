@@ -15,7 +15,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits import Feedback, Problem, Streams, register_agent
+from bandits import Assumption, Feedback, Problem, Streams, register_agent
 from bandits.errors.doubts import add_doubt
 from bandits.numerics.kernels import log
 from bandits.protocol import FloatArray, IntArray
@@ -24,7 +24,11 @@ from bandits.simulation.cell import agent_gets_notes
 __all__ = ["UCB1NumPy"]
 
 
-@register_agent("ucb1_numpy", source="Auer et al. (2002), Fig. 1")
+@register_agent(
+    "ucb1_numpy",
+    source="Auer et al. (2002), Fig. 1",
+    assumes=[Assumption("declared_scale", tune="scale", use="rb_sda"), Assumption("few_arms", shuffle=True)],
+)
 class UCB1NumPy:
     """UCB1 in plain NumPy: a template for your own agent.
 
@@ -76,7 +80,7 @@ def choose_scale(problem: Problem, scale: float | None) -> float | FloatArray:
     if problem.noise_sd is not None:
         return np.full(problem.n_arms, problem.noise_sd)
 
-    if problem.reward_range is None and not agent_gets_notes.get():  # a run has its own note on built-in agents
+    if problem.reward_range is None and not agent_gets_notes.get():  # a run writes the note of `assumes`
         add_doubt("UCB1NumPy assumes that rewards have the scale 1, but they are unbounded: pass scale=, or use rb_sda")
     low, high = problem.reward_range or (0.0, 1.0)
     return high - low

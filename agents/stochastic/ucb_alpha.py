@@ -21,13 +21,14 @@ from bandits import checks, register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 
+from .._assumptions import DECLARED_SCALE, FEW_ARMS
 from .._policy import Tie
 from .ucb1 import UCB1
 
 __all__ = ["UCBAlpha"]
 
 
-@register_agent("ucb_alpha", source="Audibert, Munos and Szepesvari (2009)")
+@register_agent("ucb_alpha", source="Audibert, Munos and Szepesvari (2009)", assumes=[DECLARED_SCALE, FEW_ARMS])
 class UCBAlpha(UCB1):
     """UCB(alpha): UCB1 with a free exploration constant.
 

@@ -19,12 +19,13 @@ import math
 from bandits import register_agent
 from bandits.numerics.kernels import log
 
+from .._assumptions import FEW_ARMS, FULL_RANGE
 from .._formula import index_policy
 
 __all__ = ["UCBChernoff"]
 
 
-@register_agent("ucb_chernoff", source="Chapelle and Li (2011), eq. (1)")
+@register_agent("ucb_chernoff", source="Chapelle and Li (2011), eq. (1)", assumes=[FULL_RANGE, FEW_ARMS])
 @index_policy(unit_interval=True)
 def ucb_chernoff(mean: float, pulls: float, t: float) -> float:
     """UCB with the Chernoff bound, for Bernoulli rewards."""

@@ -22,6 +22,7 @@ from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 
+from .._assumptions import FEW_ARMS
 from .._formula import FormulaPolicy
 from .._policy import Tie
 from .._rewards import reward_interval
@@ -29,7 +30,7 @@ from .._rewards import reward_interval
 __all__ = ["UCBTuned"]
 
 
-@register_agent("ucb_tuned", source="Auer et al. (2002), Sect. 4")
+@register_agent("ucb_tuned", source="Auer et al. (2002), Sect. 4", assumes=[FEW_ARMS])
 class UCBTuned(FormulaPolicy):
     """UCB1-Tuned: UCB1 with the empirical variance in place of Hoeffding's worst case."""
 

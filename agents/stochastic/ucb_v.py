@@ -22,6 +22,7 @@ from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 
+from .._assumptions import FEW_ARMS
 from .._formula import FormulaPolicy
 from .._policy import Tie
 from .._rewards import reward_interval
@@ -29,7 +30,7 @@ from .._rewards import reward_interval
 __all__ = ["UCBV"]
 
 
-@register_agent("ucb_v", source="Audibert, Munos and Szepesvari (2009), eq. (2)")
+@register_agent("ucb_v", source="Audibert, Munos and Szepesvari (2009), eq. (2)", assumes=[FEW_ARMS])
 class UCBV(FormulaPolicy):
     """UCB-V: variance-aware upper confidence bounds from the empirical Bernstein inequality.
 

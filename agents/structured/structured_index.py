@@ -66,7 +66,7 @@ from ._index_kernels import Estimates, Memory, Rule, Scratch, choose
 __all__ = ["StructuredIndex"]
 
 
-@register_agent("structured_index", source="this project", version=2)
+@register_agent("structured_index", source="this project", version=2, assumes=["noise_of_clicks"])
 class StructuredIndex:
     """Structured index: the fitted mean plus the value of information, for any declared structure and feedback graph.
 

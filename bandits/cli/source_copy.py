@@ -48,7 +48,7 @@ def copy_source(entry: Entry) -> str:
         raise BadParameter(f"--source copies built-in {entry.kind}s, but '{entry.name}' is a plug-in: copy its file")
 
     source = inspect.getsource(sys.modules[entry.origin])
-    source = _apply_edits(source, _rewrite_decorators(ast.parse(source), entry))
+    source = _apply_edits(source, _rewrite_decorators(source, entry))
     source = _apply_edits(source, _remove_fast_paths(ast.parse(source), source.splitlines(keepends=True)))
     source = _apply_edits(source, _remove_unused_definitions(ast.parse(source)))
     source = _apply_edits(source, _share_named_tuples(ast.parse(source)))
@@ -82,8 +82,17 @@ def _read_registered_name(decorator: ast.expr) -> object:
     return None
 
 
-def _rewrite_decorators(module: ast.Module, entry: Entry) -> Iterator[_Edit]:
+def _write_registration(decorator: ast.expr, source: str, entry: Entry) -> str:
+    """Return the decorator of the copy, which keeps the original's assumptions, but not its paper and version."""
+    for keyword in getattr(decorator, "keywords", ()):
+        if keyword.arg == "assumes":
+            return f'@register_agent(\n    "my_{entry.name}",\n    {ast.get_source_segment(source, keyword)},\n)\n'
+    return f'@register_{entry.kind}("my_{entry.name}")\n'
+
+
+def _rewrite_decorators(source: str, entry: Entry) -> Iterator[_Edit]:
     """Register only this entry, under its new name, and mark the classes that have a shortcut for ``update``."""
+    module = ast.parse(source)
     last_import = max(_replace_node(node).last for node in module.body if isinstance(node, ast.ImportFrom))
     imports = f"from . import {entry.origin.rpartition('.')[2]} as built_in\nfrom bandits.fast_paths import copy_of\n"
     yield _Edit(last_import + 1, last_import, imports)  # removed later, if unused
@@ -94,7 +103,7 @@ def _rewrite_decorators(module: ast.Module, entry: Entry) -> Iterator[_Edit]:
         for decorator in node.decorator_list:
             name = _read_registered_name(decorator)
             if name == entry.name:
-                yield _replace_node(decorator, f'@register_{entry.kind}("my_{name}")\n')
+                yield _replace_node(decorator, _write_registration(decorator, source, entry))
             elif name or ast.unparse(decorator) == "keeps_compiled_loop":
                 yield _replace_node(decorator)
 

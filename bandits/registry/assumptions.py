@@ -58,7 +58,7 @@ class Assumption:
 
     def __post_init__(self) -> None:
         if self.name not in (names := get_args(AssumptionName)):
-            hint = suggest(str(self.name), dict.fromkeys(names, ""))
+            hint = suggest(str(self.name), dict.fromkeys(sorted(names, key=len), ""))
             raise BadParameter(f'{self.name!r} is no known assumption.{hint} "Rules for custom agents" lists the names')
         if not all(isinstance(exemption, str) or callable(exemption) for exemption in self.exemptions):
             raise BadParameter(f"unless must be the name of a parameter, or a list of names, got {self.unless!r}")
@@ -66,6 +66,8 @@ class Assumption:
             raise BadParameter(f"tune must be the name of a parameter, or a dict of values, got {self.tune!r}")
         if not isinstance(self.use, str):
             raise BadParameter(f"use must be the name of a registered agent, got {self.use!r}")
+        if not (self.use_if is None or callable(self.use_if)):
+            raise BadParameter(f"use_if must be a function, got {self.use_if!r}: leave it out")
 
     @property
     def exemptions(self) -> list[Any]:

@@ -57,6 +57,7 @@ def test_copy_registers_one_name_and_defines_all_that_it_uses(plugin, entry):
 
     assert [other.name for other in entries(entry.kind) if not other.built_in] == [f"my_{entry.name}"]
     assert inspect.signature(copy.target).parameters.keys() == inspect.signature(entry.target).parameters.keys()
+    assert copy.assumes == entry.assumes
     used = list_globals(compile(copy_source(entry), "copy", "exec"))
     assert used <= {*vars(sys.modules[copy.origin]), *vars(builtins)}
     assert copy_source(entry).isascii()  # and so valid UTF-8 from a console of any code page

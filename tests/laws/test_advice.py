@@ -1,4 +1,4 @@
-"""Following the advice of a note helps, for every agent of every row that has advice."""
+"""Following the advice of a note helps, for every agent and every assumption that has advice."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ import pytest
 
 from bandits import agent, environment, simulate
 from bandits.errors import UnsupportedProblem
-from bandits.simulation.cells.assumptions import rules
-from bandits.simulation.cells.assumptions.table import ALL_LEARNERS, RANDOM_ORDER, TABLE
+from bandits.registry import entries
+from bandits.simulation.cells.assumptions.notes import COMMON_ASSUMPTIONS
+from bandits.simulation.cells.assumptions.rules import RULES
 from laws import instances as made
 from laws.instances import FEEDBACK, INSTANCES, Change
 from laws.verdicts import SEED, read_notes
@@ -57,80 +58,79 @@ def list_named(change, *names):
 
 # For each assumption, instances that break it. An agent plays the first on which it has the note.
 BREACHES = {
-    rules.NO_STATES: list_named(Change(), "trap"),
-    rules.NO_FEATURES: [partial(environment, "linear", n_arms=6, n_features=3, parameter_norm=3.0, link="logistic")],
-    rules.LASTING_ARMS: list_named(Change(), "new features"),
-    rules.NEW_FEATURES: [partial(environment, "linear", features="gaussian", n_arms=10, n_features=5, fixed=True)],
-    rules.FREE_PLAYS: list_named(Change(), "costs"),
-    rules.NO_COLLISIONS: list_named(Change(), "collisions"),
-    rules.EQUAL_PLAYS: list_named(Change(), "federated ring"),
-    rules.UNDIRECTED_GRAPH: [PROBE],
-    rules.STRONG_OBSERVABILITY: [PROBE],
-    rules.UNIT_MEANS: list_named(OFFSET, "path"),
-    rules.NO_OFFSET: list_treatments(OFFSET),
-    rules.ONE_PAYING_ARM: [partial(environment, "linear", n_arms=4, n_features=3, shared=True, link="logistic")],
-    rules.DECLARED_SCALE: [
+    "no_states": list_named(Change(), "trap"),
+    "no_features": [partial(environment, "linear", n_arms=6, n_features=3, parameter_norm=3.0, link="logistic")],
+    "lasting_arms": list_named(Change(), "new features"),
+    "new_features": [partial(environment, "linear", features="gaussian", n_arms=10, n_features=5, fixed=True)],
+    "free_plays": list_named(Change(), "costs"),
+    "no_collisions": list_named(Change(), "collisions"),
+    "equal_plays": list_named(Change(), "federated ring"),
+    "undirected_graph": [PROBE],
+    "strong_observability": [PROBE],
+    "unit_means": list_named(OFFSET, "path"),
+    "no_offset": list_treatments(OFFSET),
+    "one_paying_arm": [partial(environment, "linear", n_arms=4, n_features=3, shared=True, link="logistic")],
+    "declared_scale": [
         *list_named(SMALL, "waiting times"),
         *list_contextual(partial(environment, OddNoise, is_declared=False)),
     ],
-    rules.FULL_RANGE: list_named(SMALL, "scores", "scores on a cycle", "team with scores"),
-    rules.UNIT_SCALE_IF_UNBOUNDED: list_treatments(SMALL),
-    rules.CLOSE_SCALE_IF_UNBOUNDED: list_named(Change(scale=0.2), "path"),
-    rules.CLOSE_UNIT_SCALE: list_named(Change(scale=0.2), "Gaussian"),
-    rules.UNIT_SCALE: list_named(SMALL, "path"),
-    rules.NOISE_OF_CLICKS: [partial(environment, "graph_feedback", of=STEADY, graph=[[0, 2]])],
-    rules.EQUAL_NOISE: list_contextual(partial(environment, OddNoise, is_declared=True)),
-    rules.RARE_TIES: list_named(BACKWARDS, "rare clicks", "rare clicks on a cycle", "rare contextual clicks"),
-    rules.EARLY_REWARDS: list_named(BACKWARDS, "delayed clicks"),
-    rules.FEW_ARMS: [
+    "full_range": list_named(SMALL, "scores", "scores on a cycle", "team with scores"),
+    "unit_scale_if_unbounded": list_treatments(SMALL),
+    "close_scale_if_unbounded": list_named(Change(scale=0.2), "path"),
+    "close_unit_scale": list_named(Change(scale=0.2), "Gaussian"),
+    "unit_scale": list_named(SMALL, "path"),
+    "noise_of_clicks": [partial(environment, "graph_feedback", of=STEADY, graph=[[0, 2]])],
+    "equal_noise": list_contextual(partial(environment, OddNoise, is_declared=True)),
+    "rare_ties": list_named(BACKWARDS, "rare clicks", "rare clicks on a cycle", "rare contextual clicks"),
+    "early_rewards": list_named(BACKWARDS, "delayed clicks"),
+    "few_arms": [
         partial(environment, "bernoulli", means=MANY),
         partial(environment, "arms", family="exponential", means=MANY),
     ],
-    rules.MANY_EPISODES: list_named(BACKWARDS, "episodes"),
-    rules.OPTIMISTIC_START: list_treatments(Change(arms=True, shift=0.7)),
-    rules.ONE_BANDIT: list_named(Change(), "two bandits"),
-    rules.UNSORTED_ARMS: list_named(BACKWARDS, "clicks", "semi-bandit", "duels", "shared context"),
-    rules.EVEN_STICKY_SETS: list_named(BACKWARDS, "Gaussian team"),
+    "many_episodes": list_named(BACKWARDS, "episodes"),
+    "optimistic_start": list_treatments(Change(arms=True, shift=0.7)),
+    "one_bandit": list_named(Change(), "two bandits"),
+    "unsorted_arms": list_named(BACKWARDS, "clicks", "semi-bandit", "duels", "shared context"),
+    "even_sticky_sets": list_named(BACKWARDS, "Gaussian team"),
 }
 PARAMETERS = {"epsilon_greedy_lp": {"d": 0.005}, "d_linucb": {"feature_norm": 2.0}}
-EXAMPLES = {ALL_LEARNERS: "ucb1 kl_ucb"}
 FAST = ("softmax", "gp_ucb")
 
 
 def list_cases():
-    for row in (row for row in TABLE if row.remedy):
-        for name in EXAMPLES.get(row.agents, row.agents).split():
+    pairs = [(name, assumption) for assumption in COMMON_ASSUMPTIONS for name in ("ucb1", "kl_ucb")]
+    pairs += [(entry.name, assumption) for entry in entries("agent") if entry.built_in for assumption in entry.assumes]
+    for name, assumption in pairs:
+        if assumption.use or assumption.shuffle or isinstance(assumption.tune, dict):
             marks = () if name in FAST else pytest.mark.slow
-            yield pytest.param(row, name, id=f"{name}: {row.assumption.statement}", marks=marks)
+            yield pytest.param(assumption, name, id=f"{name}: {assumption.name}", marks=marks)
 
 
 def play(instance, player, **options):
     return simulate(instance, player, horizon=1000, replications=32, checkpoints=1, seed=SEED, **options)
 
 
-def find_breach(row, player):
-    """Return the first instance on which the agent has the row's note."""
-    for build in BREACHES[row.assumption]:
+def find_breach(assumption, player):
+    """Return the first instance on which the agent has the assumption's note."""
+    for build in BREACHES[assumption.name]:
         with suppress(UnsupportedProblem):
-            if any(row.assumption.statement in note and ": " in note for note in read_notes(build(), player)):
+            if any(RULES[assumption.name].statement in note and ": " in note for note in read_notes(build(), player)):
                 return build()
     pytest.fail("no instance of BREACHES gives the agent this note")
 
 
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize(("row", "name"), list(list_cases()))
-def test_following_the_advice_lowers_the_regret(row, name):
+@pytest.mark.parametrize(("assumption", "name"), list(list_cases()))
+def test_following_the_advice_lowers_the_regret(assumption, name):
     """With a random order, the regret must fall where the given order is unfavourable."""
     player = agent(name, **PARAMETERS.get(name, {}))
-    instance = find_breach(row, player)
-    if row.remedy == RANDOM_ORDER:
+    instance = find_breach(assumption, player)
+    if assumption.shuffle:
         advised = play(instance, player, shuffle_arms=True)
     else:
-        advised = play(
-            instance, agent(row.remedy) if isinstance(row.remedy, str) else player.with_parameters(**row.remedy)
-        )
+        advised = play(instance, agent(assumption.use) if assumption.use else player.with_parameters(**assumption.tune))
 
     gains = play(instance, player).to_pandas()["regret"] - advised.to_pandas()["regret"]
 
     assert gains.mean() > 2.0 * gains.sem()
-    assert row.assumption.statement not in "".join(advised.cells[0].assumptions.values())
+    assert RULES[assumption.name].statement not in "".join(advised.cells[0].assumptions.values())

@@ -1,7 +1,7 @@
-"""Notes on the assumptions of built-in agents that an instance breaks.
+"""Notes on the assumptions of agents that an instance breaks.
 
 A textbook algorithm keeps its numbers, even where it cannot use the feedback, or where units or the numbering of arms
-decide its regret. For the known cases, the run says so. `facts.py` measures the instance, `rules.py` has the
-assumptions, `table.py` the agents that make each assumption, and `notes.py` writes the notes. An agent can fail without
-a note: `analysis/results/linear_regret.py` measures from the log whether it has learnt.
+decide its regret. For the cases that an agent declares where it is registered, the run says so. `facts.py` measures the
+instance, `rules.py` finds the breach of each assumption, and `notes.py` writes the notes. An agent can fail without a
+note: `analysis/results/linear_regret.py` measures from the log whether it has learnt.
 """
