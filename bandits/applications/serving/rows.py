@@ -64,7 +64,7 @@ class Rows:
                 )
             return validate_context(self._problem, request)
 
-        if (row := self._as_row(table, request)) is not None:
+        if (row := self._as_row(request)) is not None:
             assert self._cells is not None  # there is a table
             values = self._cells.values({name: (row[name],) for name in self._columns}, self.warn)
             return validate_context(self._problem, standardise_features(table, values[0]))
@@ -196,10 +196,10 @@ class Rows:
         """Return whether any request lists its own arms instead of the problem's arms."""
         return False
 
-    def _as_row(self, table: Preparation, request: Any) -> dict[str, Any] | None:
+    def _as_row(self, request: Any) -> dict[str, Any] | None:
         """Return a row's cells under the policy's column names; None for an array.
 
-        A pandas Series or a named tuple could be either, and counts as an array if it lacks a column or looks prepared.
+        A pandas Series or a named tuple could be either, and counts as an array if it lacks a column.
         """
         mapping = request._asdict() if hasattr(request, "_asdict") else request
         if not hasattr(mapping, "keys") or getattr(mapping, "ndim", 1) != 1:
@@ -207,16 +207,11 @@ class Rows:
 
         cells = self._match_names(dict(mapping.items()))
         missing = [name for name in self._columns if name not in cells]
-        array = None if isinstance(request, Mapping) else self._as_array(request)
-        if array is not None:
-            if missing:
-                return None
-            if not _explain_off_scale(table, array):
-                self.warn("both", "context may be raw or prepared, and is taken as prepared: pass a dict or an array")
-                return None
-        if missing:
-            raise BadParameter(f"context has no column '{missing[0]}'. {self._format_advice()}")
-        return cells
+        if not missing:
+            return cells
+        if not isinstance(request, Mapping) and self._as_array(request) is not None:
+            return None
+        raise BadParameter(f"context has no column '{missing[0]}'. {self._format_advice()}")
 
     def _as_columns(self, requests: Any) -> Mapping[str, Sequence[Any]] | None:
         """Return the columns of a data frame or a list of dicts under the policy's names; None for other inputs."""

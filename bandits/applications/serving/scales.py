@@ -40,15 +40,8 @@ def make_rescaler(
     other_table = _adopt_spellings(other.preparation(), policy_table)
     if policy_table.encoder and other_table.encoder and not is_same_encoder(policy_table.probe, other_table.probe):
         raise BadParameter(f"{label} has another encoder than the policy: declare it with '{policy_table.encoder}'")
-    if policy_table.hashed != other_table.hashed:
-        warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
-    split_column = _find_split_mismatch(policy_table, other_table)
-    if split_column is not None:
-        warn(
-            f"split {label}",
-            f"column '{split_column}' is split into labels in only one of {label} and the policy's table: give both as "
-            "lists of words",
-        )
+    _check_hashed_columns(policy_table, other_table, label)
+    _check_split_columns(policy_table, other_table, label, warn)
 
     positions = {source: i for i, source in enumerate(other_table.sources)}
     encoded = {(source.column, source.kind) for source in (*positions, *other_table.ones) if source.kind in INDICATORS}
@@ -127,14 +120,33 @@ def _compute_unit_ratio(table: Preparation, target: Preparation, source: Source)
     return float(lengths[0] / lengths[1]) if len(lengths) == 2 and source.kind == "number" else 1.0
 
 
-def _find_split_mismatch(policy_table: Preparation, other_table: Preparation) -> str | None:
-    """Return a column that one table splits into labels, while the other table may keep such cells whole."""
+def _check_hashed_columns(policy_table: Preparation, other_table: Preparation, label: str) -> None:
+    """Refuse a table whose hashed features are not those of the policy. A hash depends on the column's name."""
+    if policy_table.hashed == other_table.hashed:
+        return
+    wanted, given = (
+        ", ".join(f"'{name}' as a {kind}" for name, kind in table.hashed.items()) or "no column"
+        for table in (policy_table, other_table)
+    )
+    raise BadParameter(
+        f"{label} hashes {given}, but the policy hashes {wanted}: give its columns the names of the policy's table, "
+        "and declare it with the same features, categories and text"
+    )
+
+
+def _check_split_columns(policy_table: Preparation, other_table: Preparation, label: str, warn: Warn) -> None:
+    """Refuse a column that one table splits into labels, while the other table keeps such cells whole."""
     for split, whole in ((policy_table, other_table), (other_table, policy_table)):
         for name in sorted(split.separators.keys() - whole.separators.keys()):
+            message = (
+                f"column '{name}' is split into labels in only one of {label} and the policy's table: give both as "
+                "lists of words"
+            )
             words = (str(source.key) for source in (*whole.sources, *whole.ones) if source.column == name)
-            if name in whole.hashed or any(split.separators[name] in word for word in words):
-                return name
-    return None
+            if any(split.separators[name] in word for word in words):
+                raise BadParameter(message)
+            if name in whole.hashed:  # its cells are unknown, and may have one label each
+                warn(f"split {label}", message)
 
 
 def _find_constant(table: Preparation, source: Source, encoded: Collection[tuple[str, str]]) -> float | None:

@@ -140,10 +140,12 @@ def match_arms(label: str, other: Problem, problem: Problem) -> IntArray | None:
         renamed = [
             k for k, name in enumerate(other_names[: len(policy_names)]) if policy_names[k] not in (name, f"arm {k}")
         ]
-        if renamed and len(unknown) < len(other_names):
+        if not renamed or len(unknown) == len(other_names):
+            return None
+        if len(renamed) == 1:
             k = renamed[0]
             add_doubt(f"'{other_names[k]}' of {label} is played as the policy's arm '{policy_names[k]}'")
-        return None
+            return None
 
     if (
         other_names

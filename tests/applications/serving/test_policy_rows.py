@@ -114,8 +114,8 @@ def test_series_is_raw_or_prepared_according_to_the_index(tmp_path):
     raw = read_prepared_context(policy, pd.Series({"age": 20, "young": 1}), tmp_path)
     assert raw == pytest.approx([(20 - age.mean()) / age.std(ddof=0), 1])
 
-    with pytest.warns(UserWarning, match="taken as prepared"):
-        assert read_prepared_context(policy, pd.Series({"age": 0.5, "one": 1}), tmp_path).tolist() == [0.5, 1]
+    looks_prepared = read_prepared_context(policy, pd.Series({"age": 0.5, "young": 1}), tmp_path)
+    assert looks_prepared == pytest.approx([(0.5 - age.mean()) / age.std(ddof=0), 1])
 
 
 @pytest.mark.parametrize(
@@ -193,6 +193,41 @@ def test_categories_of_another_table_are_matched_by_name():
     policy.play(make_problem(["desk", "phone", "watch"]), 60)
 
     assert policy.play(make_problem(["phone", "watch"]), 20).mean() == 1
+
+
+def test_table_may_rename_one_class_but_not_two():
+    def make_problem(classes):
+        return environment("classification", data=pd.DataFrame({"x": range(30), "y": classes * 10}), label="y")
+
+    policy = Policy(LINUCB, make_problem(["ant", "bee", "cat"]))
+
+    with pytest.warns(UserWarning, match="'cow' of .* is played as the policy's arm 'cat'"):
+        policy.play(make_problem(["ant", "bee", "cow"]), 5)
+    with pytest.raises(BadParameter, match="has the arm 'cow', which the policy lacks"):
+        policy.play(make_problem(["ant", "cow", "dog"]), 5)
+
+
+def test_table_that_keeps_the_labels_of_a_cell_together_is_refused():
+    def make_problem(genres, **options):
+        rows = pd.DataFrame({"genres": genres * 10, "y": ["a", "b"] * 20})
+        return environment("classification", data=rows, label="y", **options)
+
+    policy = Policy(LINUCB, make_problem(["comedy|drama", "drama|war", "comedy", "war"]))
+
+    with pytest.raises(BadParameter, match="'genres' is split into labels in only one"):
+        policy.play(make_problem(["comedy|drama", "war", "war", "war"], categories=["genres"]), 5)
+
+
+def test_table_that_hashes_other_columns_is_refused():
+    def make_problem(column):
+        rows = pd.DataFrame({column: ["phone", "desk"] * 10, "y": ["a", "b"] * 10})
+        return environment("classification", data=rows, label="y", encoder="hashing")
+
+    policy = Policy(agent("hashed_ucb"), make_problem("device"))
+    policy.play(make_problem("device"), 5)
+
+    with pytest.raises(BadParameter, match="hashes 'gadget' as a category, but the policy hashes 'device'"):
+        policy.play(make_problem("gadget"), 5)
 
 
 def test_agent_can_ask_for_raw_columns():
