@@ -30,6 +30,7 @@ from bandits import (
 from bandits.cli.agent_names import choose_trials, read_agents
 from bandits.cli.assignments import list_receivers, parse_assignment, parse_sweeps, parse_values
 from bandits.cli.search_space import parse_search_space
+from bandits.cli.typed_numbers import parse_integer
 from bandits.errors import BadParameter
 from bandits.neural.methods.peft.tuners import Tuner, register_tuner
 from bandits.registry import lookup
@@ -322,7 +323,7 @@ def test_text_that_looks_like_a_value_is_refused_for_a_flag_or_a_number(text):
         (["--sweep", "horizon=[5,10]"], 2, "use --horizon"),
         (["--agents", "ucb1", "moss"], 2, "--agents ucb1,moss"),
         (["quickstart", "--agents", "ucb1", "moss"], 2, "after --agents by commas"),
-        (["--seed", "42,123,456"], 0, "is the one seed 42123456"),
+        (["--seed", "42,123,456"], 2, "write 42123456, or for several, use --replications"),
         (["--agents", "player(x=off)"], 2, "x would get the text 'off'"),
         (["--set", "player.x=1", "bernoulli.delay=2"], 2, "--set or --sweep before each"),
         (["--sweep", "T=[5,10]"], 2, "use --horizon"),
@@ -334,6 +335,10 @@ def test_mistyped_option_gets_a_message(bandits, words, status, message):
 
     assert answer.code == status
     assert message in answer.err
+
+
+def test_seed_with_a_separator_is_taken_if_it_cannot_be_a_list():
+    assert [parse_integer(text, option="--seed") for text in ("1,000", "42_123")] == [1000, 42123]
 
 
 def test_search_space_has_the_same_grammar():

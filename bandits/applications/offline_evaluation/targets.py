@@ -11,7 +11,6 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...errors.doubts import add_doubt
 from ...io.tables.alignment import align_rows, get_index
 from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.sparse_columns import SparseColumn
@@ -152,7 +151,10 @@ class _Row(dict[str, Any]):
         if super().__contains__(name):
             return True
         if name in self._columns.lost_records:
-            add_doubt(f"the declared frame has only the fields of {name!r}: read these, or pass the frame as log")
+            raise BadParameter(
+                f"the rule looks up the record {name!r}, but a declared frame has only its fields: read these by "
+                f"their whole names, as in '{name}.FIELD', or pass the frame itself as log"
+            )
         records = self._columns.records
         return (records is None or records.may_have(name)) and self._records.get(name) is not None
 

@@ -133,12 +133,12 @@ def test_declared_file_with_flat_columns_gives_no_warning(tmp_path):
     assert row.get("user", row["user.level"]) == 1
 
 
-def test_rule_that_misses_a_record_of_a_declared_frame_gets_a_warning():
+def test_rule_that_misses_a_record_of_a_declared_frame_is_refused():
     declared = environment("logged", data=pd.DataFrame(EVENTS), reward="outcome.paid")
     with warnings.catch_warnings(action="error"):
         evaluate_policy(lambda row: "ab"[row.get("user.level", 0) > 1], declared)
 
-    with pytest.warns(UserWarning, match="only the fields of 'user'"):
+    with pytest.raises(BadParameter, match="looks up the record 'user'"):
         evaluate_policy(lambda row: "ab"[row.get("user", {}).get("level", 0) > 1], declared)
 
 

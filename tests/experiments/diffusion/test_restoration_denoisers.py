@@ -59,6 +59,15 @@ def test_denoiser_restores_like_a_pipeline_with_its_network_and_noise_levels(tmp
     assert all(weight.requires_grad and weight.grad is None for weight in pipeline.unet.parameters())
 
 
+def test_name_of_both_a_denoiser_and_a_pipeline_is_refused(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    register_denoiser(shape=SHAPE)(gaussian)
+    tiny_pixels().save_pretrained("gaussian")
+
+    with pytest.raises(BadParameter, match="names both a pipeline and a registered denoiser"):
+        restore("gaussian")
+
+
 def test_model_option_selects_the_study_on_pixels():
     register_denoiser(shape=SHAPE)(gaussian)
 

@@ -245,6 +245,13 @@ def test_file_with_references_alone_has_a_score_and_no_part_in_the_loss(declare,
     assert metrics["loss"] == metrics["loss@a"]
 
 
+def test_file_with_empty_completions_and_no_references_is_refused(declare, tmp_path):
+    (tmp_path / "test.json").write_text(json.dumps([{"prompt": prompt, "completion": ""} for prompt in PROMPTS[36:]]))
+
+    with pytest.raises(BadParameter, match=r"every completion of .* is empty"):
+        declare(text=[declare().given["text"][0], str(tmp_path / "test.json")]).build().check()
+
+
 def test_references_without_numbers_get_a_warning_although_no_metric_is_named(declare, tmp_path):
     pd.DataFrame({"prompt": PROMPTS[36:], "completion": "B", "answer": "B"}).to_csv(tmp_path / "test.csv", index=False)
 
