@@ -54,6 +54,9 @@ class InputCheck:
         stored, self._earlier_reads = self._read() if has_tries else (None, set())
         self._reads: set[Input] = set()  # of the tries of this process
         paths = stored["paths"] if stored else sorted(mentions.paths)
+        self._outputs = mentions.paths - set(paths)  # named files that the tries write, perhaps in a subprocess
+        self._script_stamps = {name: _list_stamps(name) for name in sorted(mentions.scripts)}
+        self._has_refused = False
         self._states: dict[str, dict[str, str | None]] = {
             "paths": {name: _hash_paths(name) for name in paths},
             "variables": {name: read_state("variable", name) for name in sorted(mentions.variables)},
@@ -80,16 +83,37 @@ class InputCheck:
 
     def note_success(self, inputs: Iterable[Input]) -> None:
         """Record what the tries have read. After the first try, leave out the named files that have changed."""
-        previous, self._reads = self._reads, set(filter(_may_change_values, inputs))
-        if self._is_new:
-            self._is_new = False
+        was_new, self._is_new = self._is_new, False
+        if was_new:
             for name, stamps in self._stamps.items():
                 if _list_stamps(name) != stamps:
                     del self._states["paths"][name]
+            self._outputs = self._find_mentions().paths - self._states["paths"].keys()
             self._forget_changed_objects()
-        elif self._reads == previous:
+
+        previous = self._reads
+        outputs = {Path(name).absolute() for name in self._outputs}
+        self._reads = {
+            entry
+            for entry in filter(_may_change_values, inputs)
+            if entry.kind not in _FILE_KINDS or Path(entry.name).absolute() not in outputs
+        }
+        if was_new or self._reads != previous:
+            self._write()
+
+    def refuse_edited_scripts(self) -> None:
+        """Raise `RunFolderError` if the try that has just ended may have run other code than the stored tries."""
+        if self._is_new:
             return
-        self._write()
+        for name, stamps in self._script_stamps.items():
+            recorded = self._states["paths"].get(name)
+            if recorded and _list_stamps(name) != stamps and _hash_paths(name) != recorded:
+                self._has_refused = True
+                raise RunFolderError(
+                    f"{name} has changed during the search, so old and new tries cannot be ranked together: undo the "
+                    "edit and repeat the search to continue, or choose a new folder. If no value changes, remove "
+                    f"{self._folder.place}/{INPUTS}"
+                )
 
     def close(self) -> None:
         """Stop tracking objects that the search has changed, and warn of files that were edited during the search."""
@@ -101,7 +125,8 @@ class InputCheck:
         self._write()
 
         changed = [name for name, previous in self._states["paths"].items() if _hash_paths(name) != previous]
-        if changed := changed + [entry.name for entry in changed_reads if entry.kind in _FILE_KINDS]:
+        changed += [entry.name for entry in changed_reads if entry.kind in _FILE_KINDS]
+        if changed and not self._has_refused:
             add_doubt(
                 f"{changed[0]} has changed during the search. If the objective reads it, old and new tries are ranked "
                 "together: search again in a new folder"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 import sys
 from argparse import Namespace
 from functools import partial
@@ -106,6 +107,38 @@ def test_edit_during_a_search_is_named():
 
     with pytest.raises(RunFolderError, match=r"level_0\.txt has changed"):
         run_search(Command("sh t.sh {x}"), 3)
+
+
+def test_edit_of_a_script_stops_the_search_before_a_try_of_the_new_code_is_stored():
+    script = Path("t.sh")
+    script.write_text("echo 1")
+    command = Command("sh t.sh {x}")
+    with pytest.raises(RunFolderError, match=r"t\.sh has changed during the search"):
+        run_search(command, 3, tell=lambda *_: script.write_text("echo 0.5"))
+
+    script.write_text("echo 1")
+    result = search(command, {"x": (1, 50)}, tries=3, by="random_search", out="run")
+    assert [attempt.value for attempt in result.tries] == [1, 1, 1]
+
+
+def test_edit_of_a_comment_does_not_stop_the_search():
+    script = Path("t.py")
+    script.write_text("print(1)")
+    command = Command(f"{sys.executable} -S t.py {{x}}")
+
+    assert run_search(command, 2, tell=lambda *_: script.write_text("print(1)  # the loss")) == 2
+
+
+@pytest.mark.parametrize("exists", [False, True])
+def test_result_file_of_a_subprocess_is_no_input(exists):
+    def loss(x):
+        subprocess.run(["sh", "-c", f"echo {x} > out.txt"], check=True)
+        return float(Path("out.txt").read_text())
+
+    if exists:
+        Path("out.txt").touch()
+
+    assert [run_search(loss, tries) for tries in (2, 4, 6)] == [2, 4, 6]
 
 
 STUDY = """
