@@ -39,6 +39,7 @@ from weakref import WeakKeyDictionary
 import numpy as np
 
 from bandits.errors import BadParameter, UnsupportedProblem
+from bandits.errors.tracebacks import trim_errors
 from bandits.fast_paths import is_built_in, keeps_compiled_loop
 from bandits.numerics.arrays import zeros
 from bandits.numerics.capture import launch
@@ -64,6 +65,7 @@ def index_policy(formula: Formula) -> type[FormulaPolicy]: ...
 def index_policy(
     *, unplayed: bool = False, unit_interval: bool = False
 ) -> Callable[[Formula], type[FormulaPolicy]]: ...
+@trim_errors
 def index_policy(
     formula: Formula | None = None, *, unplayed: bool = False, unit_interval: bool = False
 ) -> type[FormulaPolicy] | Callable[[Formula], type[FormulaPolicy]]:

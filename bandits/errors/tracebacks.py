@@ -1,7 +1,7 @@
 """Tracebacks with all of the user's frames and none of the engine's, for wrong input and for bugs in a user's class.
 
-Only the printing of an uncaught error changes, and the record of a failed task. ``BANDITS_TRACEBACK=1`` keeps the whole
-traceback.
+An error is trimmed where it leaves a public function or a command, and in the record of a failed task.
+``BANDITS_TRACEBACK=1`` keeps the whole traceback.
 """
 
 from __future__ import annotations
@@ -9,35 +9,83 @@ from __future__ import annotations
 import os
 import sys
 import traceback
-from types import TracebackType
+from collections.abc import Callable
+from functools import wraps
+from types import FrameType, FunctionType, TracebackType
+from typing import Any, TypeVar, cast
 
 from ..system.secret_filter import hide_secrets
 from . import BanditsError, PlayError, UsageError, get_package, is_library, list_user_frames
 
+F = TypeVar("F", bound=Callable[..., Any])
+C = TypeVar("C", bound=type)
+
 _HIDDEN_PACKAGES = ("bandits", "contextlib", "functools", "importlib")  # the engine, and packages that it calls through
-_HINT = "Frames inside bandits are hidden; the environment variable BANDITS_TRACEBACK=1 shows them."
+_HINT = "hidden frames; the environment variable BANDITS_TRACEBACK=1 shows them"
 
 
-def install() -> None:
-    """Shorten the tracebacks that Python and IPython print. Python's previous hook still prints every error."""
-    previous_hook = sys.excepthook
+class WorkerTraceback(Exception):
+    """The text of a traceback from a worker process. It is the cause of the error that the driver raises."""
 
-    def print_error(kind: type[BaseException], error: BaseException, frames: TracebackType | None) -> None:
-        if isinstance(error, UsageError | PlayError) or _is_raised_by_user_class(error):
-            print(_shorten_traceback(error), end="", file=sys.stderr)  # noqa: T201 - where Python prints the error
-            frames = error.__traceback__
-        previous_hook(kind, error, frames)
 
-    sys.excepthook = print_error
-    for kind in (UsageError, PlayError):
-        kind._render_traceback_ = _format_for_ipython  # type: ignore[union-attr]  # IPython looks for this name
+def trim_errors(function: F) -> F:
+    """Decorate a public function, so that its errors pass through `trim_traceback`."""
+
+    @wraps(function)
+    def call(*arguments: Any, **keywords: Any) -> Any:
+        try:
+            return function(*arguments, **keywords)
+        except Exception as error:
+            trim_traceback(error)
+            raise
+
+    return cast(F, call)
+
+
+def strip_trimming(function: Any) -> Any:
+    """Return the function behind a wrapper of `trim_errors`, which a fingerprint must not see, or else the argument."""
+    is_from_here = getattr(function, "__globals__", None) is globals()
+    return getattr(function, "__wrapped__", function) if is_from_here else function
+
+
+def trim_method_errors(cls: C) -> C:
+    """Apply `trim_errors` to the constructor and the public methods of a class.
+
+    A method that serves a single request calls `trim_traceback` itself, and so has no wrapper to slow it down.
+    """
+    for name, method in list(vars(cls).items()):
+        if name.startswith("_") and name != "__init__":
+            continue
+        if isinstance(method, classmethod):
+            setattr(cls, name, classmethod(trim_errors(method.__func__)))
+        elif isinstance(method, FunctionType) and trim_traceback.__name__ not in method.__code__.co_names:
+            setattr(cls, name, trim_errors(method))
+    return cls
+
+
+def trim_traceback(error: Exception) -> None:
+    """Hide the engine's frames of an error that is about to leave the package. Follow the call by a bare ``raise``.
+
+    An error of the engine itself keeps its frames. So does one that returns to the engine, which may still read them.
+    """
+    _, *callers = (frame for frame, _ in traceback.walk_stack(sys._getframe(1)))
+    if "bandits" in map(get_package, callers):
+        return
+
+    if not _shows_all_frames() and (isinstance(error, UsageError | PlayError) or _is_raised_by_user_class(error)):
+        _remove_engine_frames(error)
+        hint = _make_hint_frame()
+        error.__traceback__ = TracebackType(error.__traceback__, hint, hint.f_lasti, hint.f_lineno)
+    if from_worker := vars(error).get("_worker_traceback"):
+        error.__cause__ = WorkerTraceback(from_worker.rstrip())
 
 
 def format_user_bug(error: BaseException | None) -> str:
     """Return the short traceback of an error that a user's class has caused; empty for any other error."""
     for cause in _list_causes(error):
         if _is_raised_by_user_class(cause):
-            _shorten_traceback(cause)
+            if not _shows_all_frames():
+                _remove_engine_frames(cause)
             return hide_secrets("".join(traceback.format_exception(cause)))
     return ""
 
@@ -71,11 +119,6 @@ def _shows_all_frames() -> bool:
     return os.environ.get("BANDITS_TRACEBACK", "") not in ("", "0")
 
 
-def _format_for_ipython(error: BaseException) -> list[str]:
-    preface = _shorten_traceback(error, ("IPython", *_HIDDEN_PACKAGES))
-    return "".join([preface, *traceback.format_exception(error)]).splitlines()
-
-
 def _is_raised_by_user_class(error: BaseException) -> bool:
     """Return whether an error has passed through user code that the engine called."""
     frames = error.__traceback__
@@ -84,12 +127,15 @@ def _is_raised_by_user_class(error: BaseException) -> bool:
     return isinstance(error, Exception) and bool(list_user_frames(frames))
 
 
-def _shorten_traceback(error: BaseException, packages: tuple[str, ...] = _HIDDEN_PACKAGES) -> str:
-    """Remove the frames of these packages, and the causes inside the engine. Return the text to print first."""
-    from_worker: str = vars(error).get("_worker_traceback", "")
-    if _shows_all_frames():
-        return from_worker
+def _make_hint_frame() -> FrameType:
+    """Return a frame that prints as the hint. A note would follow the message, which is to stay the last line."""
+    code = compile("get_frame()", "<bandits>", "eval").replace(co_name=_HINT)
+    frame: FrameType = FunctionType(code, {"__name__": __name__, "get_frame": sys._getframe})()
+    return frame
 
+
+def _remove_engine_frames(error: BaseException) -> None:
+    """Remove the engine's frames from an error and its causes, and the causes that lie inside the engine."""
     last_shown = error
     for cause in _list_causes(error)[1:]:
         if isinstance(last_shown, BanditsError) and not list_user_frames(cause.__traceback__):
@@ -105,9 +151,8 @@ def _shorten_traceback(error: BaseException, packages: tuple[str, ...] = _HIDDEN
             steps.append(step)
             link.__traceback__ = step.tb_next
         for step in reversed(steps):
-            if get_package(step.tb_frame) not in packages:
+            if get_package(step.tb_frame) not in _HIDDEN_PACKAGES:
                 link.__traceback__ = TracebackType(link.__traceback__, step.tb_frame, step.tb_lasti, step.tb_lineno)
-    return f"{_HINT}\n{from_worker}"
 
 
 def _list_causes(error: BaseException | None) -> list[BaseException]:

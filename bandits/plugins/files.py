@@ -26,6 +26,7 @@ from pathlib import Path
 from types import ModuleType
 
 from ..errors import PluginError, in_one_line, list_user_frames, with_user_line
+from ..errors.tracebacks import trim_errors
 from ..registry import PLUGIN_MODULE
 from ..system.atomic_files import has_process_ended
 from ..system.secret_filter import note_secrets
@@ -69,6 +70,7 @@ _imported_texts: dict[str, bytes] = {}  # local modules by path, as they were la
 _originals: dict[str, str] = {}  # paths of sources, by the path of their temporary copy
 
 
+@trim_errors
 def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
     """Load a plug-in file, once per content, to register the file's definitions.
 

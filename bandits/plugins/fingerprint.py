@@ -19,12 +19,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from functools import cached_property
 from inspect import Signature
 from pathlib import PurePath
-from types import CodeType, FunctionType, MappingProxyType, ModuleType, SimpleNamespace
+from types import CodeType, FunctionType, MappingProxyType, MethodType, ModuleType, SimpleNamespace
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from ..errors import in_one_line
+from ..errors.tracebacks import strip_trimming
 from ..numerics.jit.compiled import Compiled
 from ..registry import LaterParameter
 from ..system.secret_filter import is_random_token, list_secrets
@@ -149,6 +150,7 @@ class _Hasher:
         """Hash a value. A repeated object is hashed by its serial number, which ends cycles."""
         if type(value) is FunctionType:
             value = vars(value).get("unwatched", value)  # the recorder wraps a few functions of os
+            value = strip_trimming(value)
         if isinstance(value, str | PurePath) and _FILE_NAME.fullmatch(str(value)):
             self.texts.add(str(value))
         if type(value) is _Appended:
@@ -198,6 +200,8 @@ class _Hasher:
             return [value.fget, value.fset]
         if isinstance(value, cached_property):
             return [value.func]
+        if isinstance(value, MethodType) and strip_trimming(value) is not value:  # its object counts, too
+            return _expand_data(value)
         if is_installed(type(value).__module__) and hasattr(value, "__wrapped__"):  # static, cached, or numba's
             self.has_cache |= hasattr(value, "cache_info")
             return [value.__wrapped__, getattr(value, "targetoptions", None)]

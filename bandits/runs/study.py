@@ -14,6 +14,7 @@ from ..analysis.results.log import Log, load
 from ..analysis.results.stored_warnings import list_warnings
 from ..errors import BackendLost, BadParameter, PlayError
 from ..errors.doubts import skip_repeated_warnings
+from ..errors.tracebacks import trim_errors
 from ..neural.experiment import NeuralExperiment
 from ..plugins.sources import is_installed
 from ..scheduler.declaration import Declaration
@@ -31,6 +32,7 @@ from .tracking.code_state import find_diverged_modules
 from .update import Request, update
 
 
+@trim_errors
 def run(
     experiment: Experiment | NeuralExperiment,
     out: str | Path | None = None,
@@ -79,7 +81,7 @@ def run(
 
     names = [rerun] if isinstance(rerun, str) else list(rerun)
     progress = partial(bars_on_terminal, experiment.horizon)
-    scripts = _find_calling_script(sys._getframe(1).f_globals)
+    scripts = _find_calling_script(sys._getframe(2).f_globals)  # frame 1 is the decorator's
     request = Request(settings or Settings(), progress, files=scripts, rerun=names)
     request.check(experiment)
     _warn_of_diverged_modules(experiment, request.settings)

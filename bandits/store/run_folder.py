@@ -28,7 +28,6 @@ The format has these guarantees:
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
@@ -40,7 +39,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from ..errors import DamagedPart, FailureWarning, NotLogged, RunFolderError, StoreError
+from ..errors import DamagedPart, FailureWarning, NotLogged, RunFolderError, StoreError, warn_at_caller
 from ..system.shell import shell_quote
 from .folders import LOCK, Folder, FolderInUse, describe_os_error
 from .large_values import VALUES, LargeValues, list_rows
@@ -502,7 +501,7 @@ def _generate_run_paths(name: str) -> Iterator[Path]:
 _warned: set[str] = set()  # warnings that were given
 
 
-def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
+def warn_of_failures(folders: Sequence[RunFolder]) -> None:
     """Warn once of the cells that failed in the last call of these runs, leaving the tables incomplete."""
     failures = {failure["cell"]: (failure, folder) for folder in folders for failure in folder.read_record().failures}
     if not failures:
@@ -519,7 +518,7 @@ def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
     )
     if message not in _warned:
         _warned.add(message)
-        warnings.warn(message, FailureWarning, stacklevel + 1)
+        warn_at_caller(message, FailureWarning)
 
 
 def explain_empty_runs(folders: Sequence[RunFolder]) -> str:

@@ -1,15 +1,24 @@
 """Wrong input, or a bug in a user's class, shows the user's frames, and the engine's only on request."""
 
+import inspect
+import io
 import os
+import pdb
+import pickle
 import re
 import subprocess
 import sys
+import traceback
 
 import pytest
 
-from bandits import simulate
-from bandits.errors import BadParameter
+import bandits
+from bandits import Experiment, Policy, Problem, agent, environment, simulate
+from bandits.errors import PlayError, UsageError
+from bandits.errors.tracebacks import strip_trimming
+from bandits.plugins.fingerprint import fingerprint
 
+COINS = environment("bernoulli", means=[0.2, 0.6])
 BAD_MEAN = """\
 from bandits import environment, simulate
 
@@ -18,16 +27,30 @@ def study():
 
 study()
 """
-BAD_PLUGIN = """\
-from bandits import errors
+IMPORTS = """\
+import sys, warnings
 
-def read_gap():
-    return float("wide")
+def note_editor(edit):
+    def noted(*arguments, **keywords):
+        if sys._getframe(1).f_globals["__name__"].startswith("bandits"):
+            sys.exit(f"{sys._getframe(1)} edits the filters")
+        return edit(*arguments, **keywords)
+    return noted
 
-try:
-    read_gap()
-except ValueError as error:
-    raise errors.PluginError("no gap") from error
+def read_hooks():
+    return sys.excepthook, sys.unraisablehook, warnings.showwarning, warnings.formatwarning
+
+hooks, filters = read_hooks(), list(warnings.filters)
+import bandits
+assert warnings.filters == filters
+
+for name in ("filterwarnings", "simplefilter", "resetwarnings"):  # NumPy and SciPy add filters of their own
+    setattr(warnings, name, note_editor(getattr(warnings, name)))
+import bandits.cli, bandits.agents, bandits.environments
+for name in set(bandits.__all__) - {"NeuralExperiment", "trial"}:
+    getattr(bandits, name)
+assert read_hooks() == hooks
+sys.exit("unchanged")
 """
 
 
@@ -47,7 +70,7 @@ def test_bad_mean_shows_only_the_users_lines(tmp_path):
     printed = run_script(tmp_path, BAD_MEAN)
 
     assert list_frames(printed) == [("mine.py", "6"), ("mine.py", "4")]
-    assert "BANDITS_TRACEBACK=1" in printed.splitlines()[0]
+    assert "BANDITS_TRACEBACK=1" in printed.splitlines()[-2]
     assert re.match(r"bandits.errors.BadParameter: .*1\.5", printed.splitlines()[-1])
 
 
@@ -59,31 +82,88 @@ def test_variable_shows_the_engines_frames(tmp_path):
     assert "hidden" not in printed
 
 
-def test_cause_in_the_users_code_stays(tmp_path):
-    printed = run_script(tmp_path, BAD_PLUGIN)
-
-    assert list_frames(printed) == [("mine.py", "7"), ("mine.py", "4"), ("mine.py", "9")]
-
-
-def test_other_errors_keep_their_frames(tmp_path):
-    printed = run_script(tmp_path, "from bandits.errors import did_you_mean\ndid_you_mean(None, [])")
-
-    assert "errors.py" in dict(list_frames(printed))
-    assert "hidden" not in printed
+@pytest.mark.slow
+def test_import_changes_no_hook_and_no_filter(tmp_path):
+    assert run_script(tmp_path, IMPORTS) == "unchanged\n"
 
 
-def test_earlier_hook_still_gets_the_error(tmp_path):
-    hook = "import sys\nsys.excepthook = lambda kind, *_: print('mine:', kind.__name__, file=sys.stderr)\n"
-
-    assert run_script(tmp_path, hook + BAD_PLUGIN).endswith("mine: PluginError\n")
+def list_files(error):
+    return {file for file, _ in list_frames("".join(traceback.format_exception(error)))}
 
 
-def test_caught_error_keeps_all_frames_until_a_notebook_prints_it():
-    with pytest.raises(BadParameter) as caught:
-        simulate("bernoulli", "ucb1", horizon=None)
+@pytest.mark.parametrize(
+    "call",
+    [
+        lambda: simulate(COINS, "no_such_agent", horizon=5),
+        lambda: COINS.named(""),
+        lambda: simulate(COINS, "ucb1", horizon=None),
+        lambda: simulate(COINS, "ucb1", horizon=5, replications=2).summary(at=99),
+        lambda: Experiment(name="study", environments=[COINS], agents=["ucb1"], horizon=-1, replications=2),
+        lambda: bandits.load("no_such_folder"),
+        lambda: bandits.run(None),
+        lambda: Policy.load("no_such_file"),
+        lambda: Policy(agent("ucb1"), Problem(n_arms=2, reward_range=(0.0, 1.0))).act(absent=[7]),
+        lambda: Policy(agent("ucb1"), Problem(n_arms=2, reward_range=(0.0, 1.0))).update(7, 1.0),
+    ],
+)
+def test_wrong_input_leaves_a_public_function_without_the_engines_frames(call):
+    with pytest.raises(UsageError) as caught:
+        call()
 
-    assert len(caught.traceback) > 1
-    assert [file for file, _ in list_frames("\n".join(caught.value._render_traceback_()))] == ["test_tracebacks.py"]
+    assert list_files(caught.value) == {"test_tracebacks.py"}
+    assert "BANDITS_TRACEBACK=1" in traceback.format_tb(caught.tb)[-1]
+
+
+def test_error_of_the_engine_keeps_its_frames(monkeypatch):
+    monkeypatch.setattr("bandits.runs.in_process.make_jobs", None)
+    with pytest.raises(TypeError) as caught:
+        simulate(COINS, "ucb1", horizon=5)
+
+    assert "in_process.py" in list_files(caught.value)
+
+
+class Loads:
+    def select_arm(self):
+        return bandits.load("no_such_folder")
+
+    def update(self, arm, reward):
+        pass
+
+
+def test_debugger_finds_the_variables_of_the_users_class():
+    class Divides(Loads):
+        def select_arm(self):
+            pulls = 0
+            return 1 // pulls
+
+    with pytest.raises(PlayError) as caught:
+        simulate(COINS, Divides, horizon=5)
+    printed = io.StringIO()
+    debugger = pdb.Pdb(stdin=io.StringIO("p pulls + 42\nq\n"), stdout=printed, readrc=False)
+    debugger.reset()
+    debugger.interaction(None, caught.value.__cause__.__traceback__)
+
+    assert "(Pdb) 42" in printed.getvalue()
+
+
+def test_public_function_inside_a_class_leaves_the_trimming_to_the_outer_call():
+    with pytest.raises(PlayError, match=r"test_tracebacks.py:\d+, in select_arm") as caught:
+        simulate(COINS, Loads, horizon=5)
+
+    assert "".join(traceback.format_exception(caught.value)).count("BANDITS_TRACEBACK") == 1
+
+
+@pytest.mark.parametrize("function", [agent, simulate, Policy.save])
+def test_trimming_keeps_signature_pickle_and_fingerprint(function):
+    plain = strip_trimming(function)
+    assert plain is not function
+    assert (inspect.signature(function), function.__doc__) == (inspect.signature(plain), plain.__doc__)
+    assert pickle.loads(pickle.dumps(function)) is function
+    assert fingerprint(function).digest == fingerprint(plain).digest
+
+
+def test_fingerprint_of_a_public_method_follows_its_object():
+    assert fingerprint(COINS.named).digest != fingerprint(COINS.with_parameters(means=[0.1, 0.6]).named).digest
 
 
 LAB = """\

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Self
 
 from ...errors import BadParameter, NotLogged
+from ...errors.tracebacks import trim_method_errors
 from ...simulation.specs import Spec
 from ...text.labels import split_names
 from ..statistics.comparison import Comparison
@@ -22,6 +23,7 @@ from .relabel import relabel_cells, round_cell_labels
 from .selection import choose
 
 
+@trim_method_errors
 class LogView(Records):
     """Records of agents or trials, from which paper tables and curves are made."""
 

@@ -20,6 +20,7 @@ import numpy as np
 
 from ...analysis.statistics.groups import Difference, Group, best_of, difference, interval, split_p, tail_of_each
 from ...errors import BadParameter
+from ...errors.tracebacks import trim_errors
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray
 from ..design.design import find_design
@@ -33,6 +34,7 @@ from .z_test import check_alpha, sample_size_factor
 MIN_SHARE = 0.1  # a variant below this share of the next smallest variant's visitors may be a stray label
 
 
+@trim_errors
 def abtest(
     data: Any,
     columns: Mapping[str, str | None] | None = None,

@@ -13,6 +13,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
+from ...errors.tracebacks import trim_errors
 from ...io.tables.files import choose_digest, read_table
 from ...numerics.streams import Streams
 from ...protocol import IntArray, Problem
@@ -112,6 +113,7 @@ class FailureResult:
         return "\n".join(map(str, self.parts()))
 
 
+@trim_errors
 def failures(
     data: Any,
     *,

@@ -14,6 +14,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
+from ...errors.tracebacks import trim_errors
 from ...io.tables.files import choose_digest, read_table
 from ...io.tables.layout import make_names_unique
 from ...numerics.arrays import BoolArray
@@ -85,6 +86,7 @@ class Prediction:
         return {name: getattr(self, name) for name in fields} | {"predicted": values}
 
 
+@trim_errors
 def predict(
     data: Any,
     *,

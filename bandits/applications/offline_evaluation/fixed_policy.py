@@ -10,6 +10,7 @@ import numpy as np
 from ...analysis.statistics.intervals import check_level
 from ...errors import BadParameter
 from ...errors.doubts import record_doubts, skip_repeated_warnings
+from ...errors.tracebacks import trim_errors
 from ...io.tables.hashing import HASHING
 from ...simulation.specs import Spec
 from ...text.wording import join_first_names
@@ -24,6 +25,7 @@ from .targets import Target, build_target
 MOST_LEFT_OUT = 20  # columns that a remark names
 
 
+@trim_errors
 def evaluate_policy(
     policy: Any,
     log: Any,

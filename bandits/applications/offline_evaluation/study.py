@@ -10,6 +10,7 @@ from typing import Any, Literal
 from ...analysis.results.log import Log
 from ...errors import BadParameter
 from ...errors.doubts import skip_repeated_warnings
+from ...errors.tracebacks import trim_errors
 from ...io.tables.file_formats.logs import tabulate_feedback
 from ...io.tables.files import is_file, read_log_table
 from ...io.tables.table import Table
@@ -60,6 +61,7 @@ def _choose_policies_for_amounts(sd: float, has_features: bool) -> tuple[Spec, .
     return (*linucb_agents, *CONTEXTUAL_AGENTS[2:4], *context_free)
 
 
+@trim_errors
 @skip_repeated_warnings()
 def clicks(
     data: Any,

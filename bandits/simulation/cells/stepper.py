@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from ...errors.tracebacks import trim_errors, trim_traceback
 from ...interfaces import supports
 from ...numerics.jit.compiled import forget_outdated_code
 from ...numerics.streams import Streams
@@ -55,6 +56,7 @@ class Round:
     environment: Any = field(repr=False)
 
 
+@trim_errors
 @warn_of_bindings()
 def step_through(
     environment: Spec | str | type,
@@ -134,28 +136,32 @@ def _play_rounds(environment: Environment, player: Agent, cell: Cell, replicatio
     act, step, update = guard_round(
         act_and_keep_context, player.update, environment, validator, MIN_LANES, replication, keepers
     )
-    for t in range(1, cell.horizon + 1):
-        action = validator.action(act(t, validator.context(environment.observe(t), last=True)))
-        feedback = validator.feedback(step(t, action))
+    try:
+        for t in range(1, cell.horizon + 1):
+            action = validator.action(act(t, validator.context(environment.observe(t), last=True)))
+            feedback = validator.feedback(step(t, action))
 
-        outcome = {  # before `update`, which may reuse the arrays
-            "action": _copy_first_lane(problem.mask_idle(t, action)),
-            "reward": _copy_first_lane(feedback.reward),
-            "regret": _copy_first_lane(feedback.regret),
-            "observations": None,
-        }
-        if problem.has_side_observations and problem.n_learners is not None:
-            outcome["observations"] = _copy_first_lane(feedback.observations)
-        elif problem.has_side_observations:
-            outcome["observations"] = feedback.revealed(problem, action).of_replication(0)
+            outcome = {  # before `update`, which may reuse the arrays
+                "action": _copy_first_lane(problem.mask_idle(t, action)),
+                "reward": _copy_first_lane(feedback.reward),
+                "regret": _copy_first_lane(feedback.regret),
+                "observations": None,
+            }
+            if problem.has_side_observations and problem.n_learners is not None:
+                outcome["observations"] = _copy_first_lane(feedback.observations)
+            elif problem.has_side_observations:
+                outcome["observations"] = feedback.revealed(problem, action).of_replication(0)
 
-        update(t, action, feedback)
-        columns = {}
-        if log is not None:
-            columns = {name: _copy_first_lane(values) for name, values in log(t).items()}
-        yield Round(t=t, context=context, log=columns, agent=agent, environment=environment, **outcome)
-        if answers is not None and (answers.all_given(t) or not answers.playing[0]):
-            return
+            update(t, action, feedback)
+            columns = {}
+            if log is not None:
+                columns = {name: _copy_first_lane(values) for name, values in log(t).items()}
+            yield Round(t=t, context=context, log=columns, agent=agent, environment=environment, **outcome)
+            if answers is not None and (answers.all_given(t) or not answers.playing[0]):
+                return
+    except Exception as error:
+        trim_traceback(error)
+        raise
 
 
 def _find_user_objects(player: Agent, n_learners: int | None) -> object:

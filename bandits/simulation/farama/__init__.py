@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from ...errors.tracebacks import trim_errors
 from ...text.installing import import_optional
 from ..specs import Spec
 
@@ -12,6 +13,7 @@ if TYPE_CHECKING:
     from pettingzoo import ParallelEnv
 
 
+@trim_errors
 def to_gymnasium(environment: Spec, *, horizon: int | None = None) -> Env[Any, Any]:
     """Export a single-agent environment as a Gymnasium environment; needs the extra ``gymnasium``.
 
@@ -45,6 +47,7 @@ def to_gymnasium(environment: Spec, *, horizon: int | None = None) -> Env[Any, A
     return BanditEnv(environment, horizon)
 
 
+@trim_errors
 def to_pettingzoo(environment: Spec, *, horizon: int) -> ParallelEnv:
     """Export a multi-agent environment as a PettingZoo parallel environment; needs the extra ``gymnasium``.
 

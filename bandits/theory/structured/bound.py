@@ -26,6 +26,7 @@ from numpy.typing import ArrayLike
 
 from ... import checks
 from ...errors import BadParameter
+from ...errors.tracebacks import trim_errors
 from ...feedback_graph import FeedbackGraph
 from ...labels.alignment import align
 from ...numerics.arrays import FloatArray
@@ -40,6 +41,7 @@ from .unimodal import compute_unimodal_bound, has_closed_form
 TOLERANCE = 1e-5
 
 
+@trim_errors
 def structured_bound(
     means: ArrayLike,
     sigma: ArrayLike | FeedbackGraph = 1.0,
