@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Protocol, TypeVar
 
 from ..errors import BadParameter
+from ..errors.tracebacks import trim_errors
 from . import Entry, Kind, add_former_name, claim_name, find, store_entry
 from .assumptions import Assumption, AssumptionName, read_assumptions
 
@@ -124,6 +125,7 @@ def make_decorator(
     if not isinstance(compiled, bool):
         raise BadParameter(f"compiled must be True or False, got {compiled!r}")
 
+    @trim_errors
     def decorate(target: T) -> T:
         origin = str(target.__module__) if inspect.isclass(target) else _find_calling_module()
         if not claim_name(kind, name, origin):
@@ -148,7 +150,7 @@ def make_decorator(
 
 def _find_calling_module() -> str:
     frame = inspect.currentframe()
-    while frame is not None and frame.f_globals.get("__name__") == __name__:
+    while frame is not None and frame.f_globals.get("__name__") in (__name__, trim_errors.__module__):
         frame = frame.f_back
     if frame is None:
         return ""
