@@ -5,9 +5,11 @@ from __future__ import annotations
 import pandas as pd
 import pytest
 
+from bandits.analysis.results.trials.variants import Variant
 from bandits.cli.tables import print_metrics
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import entries
+from bandits.simulation.declaring.spec.texts import format_label
 from bandits.text.label_reader import parse_label
 from bandits.text.labels import format_values, round_labels, shorten_labels, split, wrap_label
 
@@ -70,7 +72,8 @@ def test_split_ignores_commas_in_brackets():
     "experiment", FULL_AND_SMOKE, ids=lambda experiment: f"{experiment.name}-{experiment.replications}"
 )
 def test_tables_of_every_experiment_fit_and_tell_trials_apart(experiment, capsys):
-    labels = [cell.label for cell in experiment.cells()]
+    variants = [Variant((), format_label(cell.trial)) for cell in experiment.cells()]
+    labels = [variant.label for variant in variants]
     rows = [
         {"trial": label, "metric": "test_error", "mean": -1234.5, "low": -1300.25, "high": -1250.75, "median": -1234.5}
         | {"step": step, "replications": 600, "seconds": 1.5e-4, "task": "operator=random", "count": False}
@@ -78,7 +81,7 @@ def test_tables_of_every_experiment_fit_and_tell_trials_apart(experiment, capsys
         for step, label in enumerate(labels, start=1000)
     ]
 
-    print_metrics(pd.DataFrame(rows))
+    print_metrics(pd.DataFrame(rows), variants=variants)
 
     lines = capsys.readouterr().out.splitlines()
     table = [line for line in lines if not line.startswith(("All ", "Intervals "))]
