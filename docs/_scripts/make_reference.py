@@ -1,8 +1,8 @@
 """Write docs/reference/ from docstrings: part of `make docs`, or ``python docs/_scripts/make_reference.py``.
 
 One page for each kind of thing that is registered, one for the Python interface, one for the command line. Each exists
-twice: `lists` makes the pages that are committed, with the names that ``bandits`` exports in full and a line for each
-other name; `pages` makes the full ones, which only the site has, and a page for each agent and environment.
+twice: `lists` makes the indexes that are committed, with a line for each name; `pages` makes the full pages, which only
+the site has, and a page for each agent and environment.
 """
 
 from __future__ import annotations
@@ -31,7 +31,6 @@ from entry_pages import (
 )
 from make_stubs import write_stubs
 from plain_names import format_plain_names
-from reference_index import REFERENCE, index_page
 
 import bandits
 from bandits import interfaces
@@ -41,6 +40,8 @@ from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import Entry
 from bandits.simulation.specs import Spec
 from bandits.text.paper_names import PAPER_NAMES
+
+REFERENCE = Path(__file__).resolve().parents[1] / "reference"
 
 MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows of each: its names, or all in __all__
     "bandits": None,
@@ -116,20 +117,20 @@ NEURAL_NAMES = {
 }
 NEURAL_MODULES = {f"bandits.neural.{module}": names.split() for module, names in NEURAL_NAMES.items()}
 MODULES = {**MODULES, **NEURAL_MODULES}
+MAIN_CLASSES = ("Log", "Policy")  # in the index, each of their methods has a heading that pages can link to
 
 
 def lists() -> dict[str, str]:
     """Return the short pages by their file names."""
-    texts = {
+    return {
         "agents.md": registered_list("agent", "Agents"),
         "environments.md": registered_list("environment", "Environments"),
         "experiments.md": registered_list("experiment", "Experiments"),
         "trials.md": registered_list("trial", "Trials"),
         "python.md": python_list(),
-        "command-line.md": re.sub(r"\n{3,}", "\n\n", command_line_page()).strip() + "\n",
+        "command-line.md": command_line_list(),
         "plain-arguments.md": format_plain_names(),
     }
-    return {"README.md": index_page(), **texts}
 
 
 @cache
@@ -179,30 +180,65 @@ def format_paper_names(kind: str) -> list[str]:
 
 
 def python_list() -> str:
-    """Describe the names that ``bandits`` exports in full, and list the names of the other public modules."""
-    lines = []
-    for name, chosen in list(MODULES.items())[1:]:
-        module = importlib.import_module(name)
-        path = Path(module.__file__ or "").relative_to(REFERENCE.parent.parent)
-        summary = inline((module.__doc__ or "").strip().splitlines()[0].partition(". ")[0].rstrip("."))
-        line = f"- [`{name}`](../../{path}): {summary}."
-        if module is interfaces:
-            lines.append(line)
-            lines += [f"    - {setting}: {format_names(names)}" for setting, names in group_hooks().items()]
-        else:
-            lines.append(f"{line} {format_names(chosen or names_of(module))}")
-
-    full = [block for name in exported() for block in describe_object(name, getattr(bandits, name)) if block]
-    others = "`help(NAME)` explains each of these, and so does the site that `make docs` builds."
+    """Summarise each name that ``bandits`` exports, under the heading that it has on the site, and list the rest."""
     blocks = [
         "# Python API",
+        "This index lists the public names. For the signature, the arguments and an example, call `help`, as in\n"
+        "`help(bandits.simulate)`, or open this page on the site that `make docs` builds.",
         "## bandits",
-        format_contents(exported()),
-        *full,
+        *(block for name in exported() for block in summarise_object(name, getattr(bandits, name))),
         "## Other modules",
-        others,
-        "\n".join(lines),
+        "\n".join(line for name in MODULES if name != "bandits" for line in summarise_module(name)),
     ]
+    return "\n\n".join(blocks) + "\n"
+
+
+def summarise_object(name: str, thing: Any) -> Iterator[str]:
+    """Yield the heading and the summary of a function, or of a class with its methods and properties."""
+    yield from (f"### {name}", format_first_sentence(thing))
+
+    members = find_members(thing)
+    if name in MAIN_CLASSES:
+        for inner, member in members.items():
+            yield from (f"#### {name}.{inner}", format_first_sentence(member))
+    elif members:
+        yield f"Members: {format_names(members)}."
+
+
+def summarise_module(name: str) -> Iterator[str]:
+    """Yield the list item of a module, with a link to its code, its summary and its public names."""
+    module = importlib.import_module(name)
+    path = Path(module.__file__ or "").relative_to(REFERENCE.parent.parent)
+    line = f"- [`{name}`](../../{path}): {format_first_sentence(module)}"
+    if module is interfaces:
+        yield line
+        yield from (f"    - {setting}: {format_names(names)}" for setting, names in group_hooks().items())
+    else:
+        yield f"{line} {format_names(MODULES[name] or names_of(module))}"
+
+
+def format_first_sentence(thing: Any) -> str:
+    """Return the first sentence of an object's docstring as Markdown."""
+    paragraph = " ".join((inspect.getdoc(thing) or "").partition("\n\n")[0].split())
+    return inline(re.split(r"(?<=[^.]\.)(?<!et al\.) ", paragraph)[0])
+
+
+def command_line_list() -> str:
+    """Tabulate the commands by purpose, each with its summary and its first example."""
+    blocks = [
+        "# Command line",
+        "`bandits COMMAND --help` explains a command with all its options, and so does this page on the site that\n"
+        "`make docs` builds.",
+        describe_exit_status(),
+    ]
+    by_name = commands()
+    for title, names in COMMAND_GROUPS.items():
+        rows = ["| command | purpose | example |", "|---|---|---|"]
+        for name in names.split():
+            summary = inline(by_name[name].get_short_help_str(200))
+            _, example, *_ = split_help(by_name[name])
+            rows.append(f"| `{name}` | {summary} | `{example}` |")
+        blocks += [f"## {title}", "\n".join(rows)]
     return "\n\n".join(blocks) + "\n"
 
 
@@ -392,19 +428,25 @@ def describe_object(name: str, thing: Any, level: str = "###") -> Iterator[str]:
     for base in thing.__bases__[::-1] if inspect.isclass(thing) else ():  # the fields of `Problem`
         if dataclasses.is_dataclass(base):
             yield from described(inspect.getdoc(base) or "")
-    if inspect.isclass(thing) and not is_error:
-        for inner, member in vars(thing).items():
-            if not inner.startswith("_") and (text := describe_member(f"{name}.{inner}", member)):
-                yield text
+    if not is_error:
+        yield from (describe_member(f"{name}.{inner}", member) for inner, member in find_members(thing).items())
+
+
+def find_members(thing: Any) -> dict[str, Any]:
+    """Return the public properties and the documented public methods that a class defines; a function has none."""
+    members = {}
+    for name, member in vars(thing).items() if inspect.isclass(thing) else ():
+        is_method = inspect.isfunction(getattr(member, "__func__", member))
+        if not name.startswith("_") and (isinstance(member, property) or (is_method and member.__doc__)):
+            members[name] = member
+    return members
 
 
 def describe_member(name: str, member: Any) -> str:
-    """Describe a method or property; return an empty string for a method without a docstring."""
+    """Describe a method or property."""
     if isinstance(member, property):
         return "\n\n".join([f"#### {name}", *described(inspect.getdoc(member) or "")])
-    function = member.__func__ if isinstance(member, classmethod | staticmethod) else member
-    if not inspect.isfunction(function) or not function.__doc__:
-        return ""
+    function = getattr(member, "__func__", member)
     if not isinstance(member, staticmethod):
         function = MethodType(function, object())  # callers do not pass the first argument, whatever its name
     return "\n\n".join(describe_object(name, function, "####"))
@@ -423,19 +465,26 @@ def commands() -> Mapping[str, Any]:
     return by_name
 
 
+def describe_exit_status() -> str:
+    """Return the paragraph on the output and the exit status of all commands."""
+    return inline((importlib.import_module("bandits.cli").__doc__ or "").strip().split("\n\n")[-1])
+
+
+def split_help(command: Any) -> list[str]:
+    """Return the description of a command, followed by its examples."""
+    return " ".join(command.help.split()).split(" Example: ")
+
+
 def command_line_page() -> str:
     """Describe every command with its options."""
-    blocks = [
-        "# Command line",
-        inline((importlib.import_module("bandits.cli").__doc__ or "").strip().split("\n\n")[-1]),
-    ]
+    blocks = ["# Command line", describe_exit_status()]
     for title, names in COMMAND_GROUPS.items():
         links = [f"[`{name}`](#bandits-{name})" for name in names.split()]
         blocks.append(f"**{title}:** {', '.join(links)}")
 
     first_uses: dict[tuple[str, str], str] = {}  # the command under which an option and its meaning stand
     for name, command in commands().items():
-        text, *examples = " ".join(command.help.split()).split(" Example: ")
+        text, *examples = split_help(command)
         blocks += [f"## bandits {name}", inline(text), "\n".join(f"    {example}" for example in examples)]
         blocks += tabulate_options(name, describe_options(command.params), first_uses)
     return "\n\n".join(blocks)

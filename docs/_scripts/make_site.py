@@ -22,7 +22,7 @@ import make_gallery
 import make_reference
 from entry_pages import KINDS, list_built_in, page_name
 from latex2mathml.converter import convert
-from reference_index import REFERENCE
+from make_reference import REFERENCE
 
 from bandits.cli.catalogue import group_by_setting
 
@@ -75,9 +75,7 @@ def main() -> int:
     make_gallery.main()
     shutil.rmtree(BUILD / "pages", ignore_errors=True)
     write_pages()
-    settings = SETTINGS | {
-        "nav": [{"Home": ["README.md", {"Contents": "contents.md"}]}, *navigation(DOCS / "README.md")]
-    }
+    settings = SETTINGS | {"nav": [{"Home": ["README.md", {"Contents": "contents.md"}]}, *navigation()]}
     (BUILD / "zensical.toml").write_text(f"project = {toml(settings)}\n")
     command = [sys.executable, "-m", "zensical", "build", "--strict", "--clean", "--config-file", "zensical.toml"]
     return subprocess.run(command, cwd=BUILD).returncode
@@ -208,36 +206,27 @@ def typeset_formulas(text: str) -> str:
     return CODE_OR_FORMULA.sub(typeset, text)
 
 
-def navigation(index: Path) -> list[Any]:
-    """Return the menu of an index page: its headings, and below each the links that begin an item of a list.
-
-    Scripts and pages of the reference appear below their own index, even if docs/README.md lists them too.
-    """
-    return read_menu(index, index.read_text(), level=2)
+def navigation() -> list[Any]:
+    """Return the menu: the headings of docs/README.md, and below each the links that begin an item of a list."""
+    return read_menu((DOCS / "README.md").read_text(), level=2)
 
 
-def read_menu(index: Path, text: str, level: int) -> list[Any]:
-    """Return the pages that a part of an index lists, followed by its sections with headings of the given level."""
+def read_menu(text: str, level: int) -> list[Any]:
+    """Return the pages that a part of the index lists, followed by its sections with headings of the given level."""
     opening, *sections = re.split(rf"^{'#' * level} (.*)\n", text, flags=re.M)
     menu: list[Any] = []
     for title, target in re.findall(r"^- \[(.+?)\]\(([^)#:]+)\)", opening, flags=re.M):
-        file = (index.parent / target).resolve()
-        has_own_index = file.parent != index.parent and file.parent in (REFERENCE, make_gallery.EXAMPLES)
-        if file.name == "README.md" or not has_own_index:
-            menu += list_menu_items(title, file)
+        menu += list_menu_items(title, (DOCS / target).resolve())
 
     for title, section in zip(sections[::2], sections[1::2], strict=True):
-        if items := read_menu(index, section, level + 1):
+        if items := read_menu(section, level + 1):
             menu.append({title: items})
     return menu
 
 
 def list_menu_items(title: str, file: Path) -> list[Any]:
-    """Return the menu's item for a page, and for an index also the items of the pages that it lists."""
+    """Return the menu's item for a page, with the scripts of the gallery or the entries of a catalogue."""
     path = str(page_path(file))
-    if file.name == "README.md":
-        return [path, *navigation(file)]
-
     if file == make_gallery.GALLERY:
         scripts = [{card.title: str(page_path(script))} for script, card in make_gallery.SCRIPTS.items()]
         return [{title: path}, {"Scripts": scripts}]

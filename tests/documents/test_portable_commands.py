@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+import make_reference
 import pytest
 from snippets import ROOT, list_commands
 
@@ -28,7 +29,9 @@ def test_syntax_of_a_single_shell_is_detected(words):
 
 
 def test_commands_in_pages_are_portable():
-    commands = [(page.name, command) for page in PAGES for command in list_commands(page.read_text(encoding="utf-8"))]
+    texts = [(page.name, page.read_text(encoding="utf-8")) for page in PAGES]
+    texts += [("python.md", make_reference.python_page()), ("command-line.md", make_reference.command_line_page())]
+    commands = [(name, command) for name, text in texts for command in list_commands(text)]
 
     assert len(commands) > 300
     assert [(page, command) for page, command in commands if not is_portable(command)] == []

@@ -4,6 +4,7 @@ import json
 import re
 from pathlib import Path
 
+import docstrings
 import entry_pages
 import example_calls
 import make_reference
@@ -45,6 +46,38 @@ def test_reference_groups_only_public_optional_methods_by_setting():
     assert "SupportsLogExport" not in page + make_reference.python_list()
 
 
+def test_anchors_of_the_python_index_lead_to_the_same_names_on_the_site():
+    index, page = (
+        re.findall(r"^###+ (.*)", text, flags=re.M)
+        for text in (make_reference.python_list(), make_reference.python_page())
+    )
+    first_with_anchor = {docstrings.anchor(heading): heading for heading in reversed(page)}
+
+    assert {*docstrings.exported(), "Log.pareto", "Policy.estimates"} <= set(index)
+    assert [first_with_anchor[docstrings.anchor(heading)] for heading in index] == index
+
+
+def test_python_index_has_a_sentence_for_each_name_and_the_site_has_the_full_text():
+    index = make_reference.python_list()
+    summaries = re.findall(r"^###+ .*\n\n(.*)", index, flags=re.M)
+    sections = dict(re.findall(r"^### (\w+)\n(.*?)(?=^###? )", make_reference.python_page(), flags=re.M | re.S)[::-1])
+
+    assert [summary for summary in summaries if not summary.endswith(".") or summary.count("`") % 2] == []
+    assert "Arguments:" not in index
+    assert "- `horizon`: " in sections["simulate"]
+    assert [name for name in docstrings.exported() if "```pycon\n>>> " not in sections[name]] == []
+
+
+def test_index_has_every_command_and_the_site_has_every_option():
+    index = make_reference.command_line_list()
+    sections = dict(re.findall(r"^## bandits (\w+)\n(.*?)(?=^## |\Z)", make_reference.command_line_page(), re.M | re.S))
+
+    for name, command in make_reference.commands().items():
+        options = {param.opts[-1] for param in command.params if param.param_type_name == "option"}
+        assert re.search(rf"^\| `{name}` \| .+\. \| `bandits {name}\b", index, flags=re.M)
+        assert options <= set(re.findall(r"`(--[\w-]+)", sections[name]))
+
+
 def test_every_parameter_in_the_reference_has_a_description():
     for page in map(read_page, ENTRIES):
         assert not re.findall(r"^\| `\w+` .*\|\s*\|$", page, flags=re.M)
@@ -52,18 +85,18 @@ def test_every_parameter_in_the_reference_has_a_description():
 
 def test_navigation_of_the_site_names_every_page():
     """The navigation is made from docs/README.md: a new page needs a line there."""
-    named = set(re.findall(r"[\w/-]+\.md", str(make_site.navigation(make_site.DOCS / "README.md"))))
+    named = set(re.findall(r"[\w/-]+\.md", str(make_site.navigation())))
     pages = {str(make_site.page_path(page)) for kind in ("md", "ipynb") for page in make_site.DOCS.rglob(f"*.{kind}")}
     pages |= {str(make_site.page_path(page)) for page in make_site.generate_pages()}
 
     assert pages - named == {"contents.md"}
 
 
-def test_subsections_of_the_index_are_nested_and_reference_pages_are_not_repeated():
+def test_subsections_of_the_index_are_nested_in_the_menu():
     text = "## Guide\n- [A](a.md): see [B](b.md)\n### More\n- [C](c.md)\n- [Terms](reference/glossary.md)\n## Empty\n"
-    menu = make_site.read_menu(make_site.DOCS / "README.md", text, level=2)
+    menu = make_site.read_menu(text, level=2)
 
-    assert menu == [{"Guide": [{"A": "a.md"}, {"More": [{"C": "c.md"}]}]}]
+    assert menu == [{"Guide": [{"A": "a.md"}, {"More": [{"C": "c.md"}, {"Terms": "reference/glossary.md"}]}]}]
 
 
 def test_agent_names_become_links_only_in_agent_columns():

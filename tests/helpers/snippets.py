@@ -35,7 +35,7 @@ from bandits.cli import main
 from bandits.plugins import files as plugins
 
 ROOT = Path(__file__).parents[2]
-GENERATED = {"README", "agents", "command-line", "environments", "experiments", "python", "trials"}
+GENERATED = {"agents", "command-line", "environments", "experiments", "python", "trials"}
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 DOCUMENTS += [page for page in sorted((ROOT / "docs/reference").glob("*.md")) if page.stem not in GENERATED]
 LANGUAGES = {"python", "sh", "text", "csv", "toml", "yaml"}
