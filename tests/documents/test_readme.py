@@ -23,9 +23,13 @@ def test_readme_opens_with_make_quickstart_and_make_test():
     assert re.findall(r"^make (\w+)", first, flags=re.M) == ["quickstart", "test"]
 
 
-def test_readme_opens_with_the_figure_of_the_tour():
+def test_first_example_begins_on_the_first_screen():
+    assert README.partition("```python")[0].count("\n") < 25
+
+
+def test_readme_shows_the_figure_of_the_tour():
     assert "bandits run tour --report --out results/tour" in (ROOT / "Makefile").read_text()
-    assert "(docs/figures/tour.png)" in README.partition("## First example")[0]
+    assert "(docs/figures/tour.png)" in README.partition("## More runs")[0]
 
 
 @pytest.mark.parametrize("command", COMMANDS)
