@@ -130,12 +130,13 @@ def test_every_documented_argument_and_delay_is_generated():
         "`step`": "step",
         "`log`": "log",
     }
-    for section in (REFERENCE / "plain-arguments.md").read_text().split("\n## ")[1:]:
-        title = section.partition("\n")[0]
-        documented = re.findall(r"^\| `(\w+)` \|", section, flags=re.MULTILINE)
-        if documented and "optimiser" not in title:  # whose adapter plays as an agent on arrays
+    table = (REFERENCE / "plain-arguments.md").read_text().partition("| method | arguments |")[2].partition("\n\n")[0]
+    rows = re.findall(r"^\| (.+) \| (.+) \|$", table, flags=re.MULTILINE)
+    assert len(rows) > len(methods)
+    for title, arguments in rows:
+        if "optimiser" not in title:  # whose adapter plays as an agent on arrays
             method = next(method for words, method in methods.items() if words in title)
-            assert set(documented) <= set(ARGUMENTS[method].split())
+            assert set(re.findall(r"\w+", arguments)) <= set(ARGUMENTS[method].split())
 
     assert {field.name for field in fields(Arrivals)} <= {field.name for field in fields(Case)}
 
