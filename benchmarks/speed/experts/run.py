@@ -2,7 +2,7 @@
 
     python benchmarks/speed/experts/run.py              # print the table, in three minutes
     python benchmarks/speed/experts/run.py exp3 delays  # the rows whose names have one of these words
-    python benchmarks/speed/experts/run.py --write      # also replace the table in docs/performance.md
+    python benchmarks/speed/experts/run.py --write      # also replace the table in run.md
 
 Engine and expert take turns, after both have been compiled. Each time is the least CPU time of up to five calls. The
 status is 1 if the mean regrets of a row differ by more than four standard errors.
@@ -21,7 +21,7 @@ from workloads import Workload, list_workloads
 
 from bandits import simulate
 
-PAGE = Path(__file__).parents[3] / "docs" / "performance.md"
+PAGE = Path(__file__).with_suffix(".md")
 HEADER = "| agent and option | rounds | expert, ns | ratio with 10 replications | with 200 |\n|---|--:|--:|--:|--:|\n"
 REPLICATIONS = (10, 200)
 SECONDS_PER_ENTRY = 1.0  # after this time, no further call begins
@@ -57,7 +57,7 @@ def main() -> int:
     """Print a row for each workload."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("words", nargs="*", help="measure only the rows whose names have one of these words")
-    parser.add_argument("--write", action="store_true", help="replace the table in docs/performance.md")
+    parser.add_argument("--write", action="store_true", help="replace the table in run.md")
     options = parser.parse_args()
     workloads = [row for row in list_workloads() if any(word in row.name for word in options.words or [""])]
     if not workloads or (options.write and options.words):
