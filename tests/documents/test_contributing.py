@@ -58,6 +58,14 @@ def test_index_of_benchmarks_names_every_script():
     assert [path.name for path in scripts if f"`{path.name}`" not in index and not path.name.startswith("_")] == []
 
 
+def test_manual_links_to_every_output_of_a_benchmark():
+    manual = "".join(page.read_text(encoding="utf-8") for page in ROOT.glob("docs/**/*.md"))
+    outputs = [path.relative_to(ROOT).as_posix() for path in ROOT.glob("benchmarks/*/**/*.md")]
+
+    assert outputs
+    assert [output for output in outputs if f"../{output}" not in manual] == []
+
+
 @pytest.mark.parametrize("name", ["first_tests.txt", "core_tests.txt"])
 def test_every_pattern_of_a_test_list_matches_a_file(name):
     """The Makefile drops a pattern without a match, so a moved file would leave its list unnoticed."""
