@@ -188,7 +188,12 @@ def python_list() -> str:
         "## bandits",
         *(block for name in exported() for block in summarise_object(name, getattr(bandits, name))),
         "## Other modules",
-        "\n".join(line for name in MODULES if name != "bandits" for line in summarise_module(name)),
+        "\n".join(
+            line for name in MODULES if name not in ("bandits", *NEURAL_MODULES) for line in summarise_module(name)
+        ),
+        "## Parts of the neural methods",
+        "Only the listed names of these modules are public.",
+        "\n".join(f"- {link_module(name)}: {format_names(names)}" for name, names in NEURAL_MODULES.items()),
     ]
     return "\n\n".join(blocks) + "\n"
 
@@ -208,13 +213,18 @@ def summarise_object(name: str, thing: Any) -> Iterator[str]:
 def summarise_module(name: str) -> Iterator[str]:
     """Yield the list item of a module, with a link to its code, its summary and its public names."""
     module = importlib.import_module(name)
-    path = Path(module.__file__ or "").relative_to(REFERENCE.parent.parent)
-    line = f"- [`{name}`](../../{path}): {format_first_sentence(module)}"
+    line = f"- {link_module(name)}: {format_first_sentence(module)}"
     if module is interfaces:
         yield line
         yield from (f"    - {setting}: {format_names(names)}" for setting, names in group_hooks().items())
     else:
         yield f"{line} {format_names(MODULES[name] or names_of(module))}"
+
+
+def link_module(name: str) -> str:
+    """Return a module's name as a link to its source."""
+    path = Path(importlib.import_module(name).__file__ or "").relative_to(REFERENCE.parent.parent)
+    return f"[`{name}`](../../{path})"
 
 
 def format_first_sentence(thing: Any) -> str:
@@ -224,22 +234,18 @@ def format_first_sentence(thing: Any) -> str:
 
 
 def command_line_list() -> str:
-    """Tabulate the commands by purpose, each with its summary and its first example."""
-    blocks = [
-        "# Command line",
-        "`bandits COMMAND --help` explains a command with all its options, and so does this page on the site that\n"
-        "`make docs` builds.",
-        describe_exit_status(),
-    ]
+    """Tabulate the commands in the order of ``bandits --help``, each with its summary and its first example."""
     by_name = commands()
-    for title, names in COMMAND_GROUPS.items():
-        rows = ["| command | purpose | example |", "|---|---|---|"]
-        for name in names.split():
-            summary = inline(by_name[name].get_short_help_str(200))
-            _, example, *_ = split_help(by_name[name])
-            rows.append(f"| `{name}` | {summary} | `{example}` |")
-        blocks += [f"## {title}", "\n".join(rows)]
-    return "\n\n".join(blocks) + "\n"
+    rows = ["| command | purpose | example |", "|---|---|---|"]
+    for name in " ".join(COMMAND_GROUPS.values()).split():
+        _, example, *_ = split_help(by_name[name])
+        rows.append(f"| `{name}` | {inline(by_name[name].get_short_help_str(200))} | `{example}` |")
+
+    how = (
+        "`bandits COMMAND --help` explains a command with all its options, and so does this page on the site that\n"
+        "`make docs` builds."
+    )
+    return "\n\n".join(["# Command line", how, "\n".join(rows), describe_exit_status()]) + "\n"
 
 
 def format_names(names: Iterable[str]) -> str:
@@ -386,7 +392,7 @@ def python_page() -> str:
     seen: set[int] = set()
     for name, chosen in MODULES.items():
         module = importlib.import_module(name)
-        blocks += [f"## {name}", *(module_text(name) if chosen is None else ())]
+        blocks += [f"## {name}", *(module_text(name) if chosen is None else [format_first_sentence(module)])]
         if module is interfaces:
             for setting, names in group_hooks().items():
                 blocks.append(f"## Optional methods: {setting[0].lower()}{setting[1:]}")
