@@ -8,7 +8,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -130,8 +130,8 @@ def _walk_agents(agent: Spec) -> Iterator[Spec]:
 
 def _is_exempt(agent: Spec, assumption: Assumption, facts: InstanceFacts) -> bool:
     """Return whether the agent's parameters, or the environment's declarations, remove an assumption."""
-    values = assumption.tune if isinstance(assumption.tune, Mapping) else {}
-    if values and all(np.array_equal(agent.parameters.get(name), value) for name, value in values.items()):
+    values: Mapping[str, Any] = assumption.tune if isinstance(assumption.tune, Mapping) else {}
+    if values and all(np.array_equal(np.asarray(agent.parameters.get(name)), value) for name, value in values.items()):
         return True
     return any(
         agent.given.get(exemption) is not None if isinstance(exemption, str) else exemption(agent, facts)
