@@ -91,9 +91,14 @@ def prepare(spec):
     return instance._prepare(instance._load_task().load_model(), Batch(3, [0], CPU).torch_seed)
 
 
-def load_from_guide(name, folder, page="language-models.md"):
+def load_listing(name):
+    """Load a plug-in of docs/listings."""
+    load_plugin(Path(__file__).parents[2] / "docs/listings" / name)
+
+
+def load_from_guide(name, folder):
     """Load the plug-in that the guide saves under this name."""
-    guide = (Path(__file__).parents[2] / "docs" / page).read_text(encoding="utf-8")
+    guide = (Path(__file__).parents[2] / "docs/language-models.md").read_text(encoding="utf-8")
     (folder / name).write_text(re.search(rf"{name}`:\s+```python(.*?)```", guide, re.S)[1])
     load_plugin(folder / name)
 

@@ -9,7 +9,7 @@ import fine_tune_fixtures
 import numpy as np
 import pytest
 import torch
-from fine_tune_fixtures import compute_plain_loss, load_base, load_from_guide, play, prepare
+from fine_tune_fixtures import compute_plain_loss, load_base, load_listing, play, prepare
 from safetensors.torch import load_file
 from torch.nn.functional import gelu, linear
 
@@ -276,8 +276,8 @@ def test_bad_option_is_refused(declare, method, options, message):
         declare(method=method, options=options).build().check()
 
 
-def test_l1_penalty_of_the_reference_compares_standardised_scores(declare, tmp_path):
-    load_from_guide("my_l1.py", tmp_path, "reference/fine-tuning.md")
+def test_l1_penalty_of_the_listings_compares_standardised_scores(declare):
+    load_listing("my_l1.py")
     spec = declare("scores", method="withl1", steps=30, lr=0.003)
     training = prepare(spec)
     scores = training.task.y[training.task.parts["train"]]

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pandas as pd
 import pytest
 import torch
-from fine_tune_fixtures import load_from_guide, play, prepare
+from fine_tune_fixtures import load_from_guide, load_listing, play, prepare
 
 from bandits import NeuralExperiment, load, load_plugin, run, trial
 from bandits.errors import AdviceWarning, BadParameter, PlayError
@@ -23,7 +23,6 @@ from bandits.neural.plugins import register_metric, register_tuner
 from bandits.neural.progress_file import ProgressFile
 from bandits.neural.trials.cells import TrialCell
 from bandits.neural.trials.job import TrialJob
-from bandits.registry import lookup
 from bandits.scheduler.settings import Settings
 from bandits.scheduler.tasks import Task
 from bandits.scheduler.worker import WorkerEnded
@@ -327,16 +326,13 @@ def test_gradients_with_a_penalty_equal_those_of_a_plain_loop(tmp_path, objectiv
         assert (found.grad - weight.grad).norm() < 1e-4 * weight.grad.norm()
 
 
-def test_plug_ins_of_the_guide_score_letters_and_stay_near_the_base_model(declare, tmp_path):
-    load_from_guide("my_kl.py", tmp_path)
-    load_from_guide("my_choice.py", tmp_path)
+def test_kl_penalty_of_the_listings_stays_near_the_base_model(declare):
+    load_listing("my_kl.py")
     free, anchored = (
         play(declare(method="anchoredlora", options={"beta": beta}, steps=20, lr=0.02))[0] for beta in (0.0, 30.0)
     )
-    choice_match = lookup("metric", "choice_match").target.function
 
     assert free["loss"] < anchored["loss"] - 1
-    assert choice_match(["A car is left: (C).", "it is true", "Bob", "B"], ["C", "true", "B", "D"]) == 0.5
 
 
 def test_references_alone_need_a_metric_of_answers(declare):

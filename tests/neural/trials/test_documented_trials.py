@@ -22,15 +22,16 @@ pytestmark = pytest.mark.slow
 
 PAGE = snippets.ROOT / "docs/neural.md"
 REFERENCE = snippets.ROOT / "docs/reference/neural-trials.md"
+LISTINGS = snippets.ROOT / "docs/listings"
 
 
 @pytest.fixture
 def run_example(tmp_path, no_workers):
-    """A function that saves a page's example file and runs the given trials."""
+    """A function that saves an example of the guide or of the listings, and runs the given trials."""
 
-    def run(file: str, *trials, replications: int, page=PAGE):
-        (text,) = [block.text for block in snippets.blocks(page) if block.file == file]
-        (tmp_path / file).write_text(text)
+    def run(file: str, *trials, replications: int):
+        in_guide = [block.text for block in snippets.blocks(PAGE) if block.file == file]
+        (tmp_path / file).write_text(in_guide[0] if in_guide else (LISTINGS / file).read_text())
         load_plugin(tmp_path / file)
         shown = NeuralExperiment(name="shown", trials=trials, replications=replications)
         start(shown, tmp_path / "run", Settings(backend="serial"))
@@ -84,9 +85,8 @@ def test_two_torchrun_jobs_at_once_give_the_losses_of_a_single_process(tmp_path,
         pytest.skip("torch's store listens on all interfaces, so the test needs a network namespace")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo")
-    for block in snippets.blocks(REFERENCE):
-        if block.file in ("train_ddp.py", "data_parallel.py"):
-            (tmp_path / block.file).write_text(block.text)
+    for file in ("train_ddp.py", "data_parallel.py"):
+        shutil.copy(LISTINGS / file, tmp_path)
     command = re.search(r"`bandits (run data_parallel\.py .*?)`", REFERENCE.read_text())[1]
 
     arguments = [*command.split(), "--device", "cpu", "--seed", "5"]
@@ -133,12 +133,11 @@ def test_lora_search_example_saves_adapter_that_peft_loads(bandits, monkeypatch)
 
 @pytest.fixture
 def run_with_listener(run_example, tmp_path, monkeypatch):
-    """Run the first trial with a listener of the reference; return the logged values of each replication."""
+    """Run the first trial with a listener of the listings; return the logged values of each replication."""
 
     def run(file: str):
         monkeypatch.chdir(tmp_path)
-        (listener,) = [block.text for block in snippets.blocks(REFERENCE) if block.file == file]
-        (tmp_path / file).write_text(listener)
+        shutil.copy(LISTINGS / file, tmp_path)
         load_plugin(tmp_path / file)
         log = run_example("my_trial.py", trial("my_trial"), replications=2)
         return log.to_pandas("norm").groupby("replication")["value"].apply(list)
@@ -198,9 +197,7 @@ def test_deepinverse_example_runs_methods_and_operator(run_example):
     trials = [trial("restore_mnist", method=method, steps=3, training=0.001) for method in methods]
     trials += [trial("restore_mnist", method="dps", operator="deepinv_blur", steps=3, training=0.001)]
 
-    log = run_example(
-        "deepinv_methods.py", *trials, replications=2, page=snippets.ROOT / "docs/reference/diffusion-models.md"
-    )
+    log = run_example("deepinv_methods.py", *trials, replications=2)
 
     calls = log.to_pandas("nfe_forward")
     assert (calls["value"] == 3).all()
@@ -211,8 +208,7 @@ def test_deepinverse_example_runs_methods_and_operator(run_example):
 def test_deepinverse_example_imports_existing_names():
     """Unlike the test above, this test runs without deepinv."""
     pytest.importorskip("torch", reason="torch is not installed")
-    blocks = snippets.blocks(snippets.ROOT / "docs/reference/diffusion-models.md")
-    (text,) = [block.text for block in blocks if block.file == "deepinv_methods.py"]
+    text = (LISTINGS / "deepinv_methods.py").read_text()
     imports = [line for line in text.splitlines() if line.startswith("from bandits")]
 
     assert imports
