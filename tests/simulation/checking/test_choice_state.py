@@ -61,11 +61,12 @@ class Base:
         self.last = self.total.argmin()
 
 
-def analyse(choice, update, takes_arm=True):
+def analyse(choice, update, takes_arm=True, remembers=None):
     """Return the state of a class with these bodies of its methods. Such a class has no source file."""
     methods = f"def select_arm(self, t):\n{indent(choice, ' ')}\ndef update(self, arm, r):\n{indent(update, ' ')}"
     scope = dict(globals())
     exec(f"class Mine(Base):\n{indent(methods, ' ')}", scope)
+    scope["Mine"].remembers = remembers
     return find_choice_state(scope["Mine"](), {"select_arm": "t"}, {"update": None}, takes_arm=takes_arm)
 
 
@@ -85,6 +86,7 @@ RESTORED = [
     ("self.p = np.exp(self.total)\nself.p /= self.p.sum()\nself.p += 0.1", USES_P, "p"),
     ("self.p = [w / 2 for w in self.total]", USES_P, "p"),
     ("for k in range(3):\n self.p[k] = self.total[k]", USES_P, "p"),
+    ("self.p = []\nfor w in self.total:\n self.p.append(w)", USES_P, "p"),
     ("np.exp(self.total, out=self.p)", USES_P, "p"),
     ("np.copyto(self.p, self.total)", USES_P, "p"),
     ("self.p[:] = self.total", f"self.p[arm] += 0.1\n{USES_P}", "p"),
@@ -105,6 +107,9 @@ LEFT_ALONE = [
     ("self.work = f()", "self.work = g(r)\nself.total += self.work"),
     ("if self.is_done:\n self.is_done = False", "if not self.is_done:\n self.is_done = True"),
     ("self.queue.append(f())", "self.total[self.queue.popleft()] += r"),
+    ("self.xs.append(f())", "self.total[arm] += r / len(self.xs)"),
+    ("self.xs.append(f())", "self.total[arm] += r / self.xs.count(arm)"),
+    ("if t % 9:\n self.active.append(f())", "if arm in self.active:\n self.total[arm] += r"),
     ("other = Expert()\nother.p = f()", USES_P),
 ]
 REFUSED = [
@@ -113,6 +118,9 @@ REFUSED = [
     ("self.n += 1", "self.total[arm] += r * self.table[self.n - 1]", "n holds a round"),
     ("self.xs.append(f())", "self.total[arm] += r * self.xs[-1]", "latest entry of Mine.xs"),
     ("self.xs.append(f())", "self.total[arm] += r * self.xs.pop()", "latest entry of Mine.xs"),
+    ("self.xs.append(f())", "self.total[arm] += r * self.xs[len(self.xs) - 1]", "latest entry of Mine.xs"),
+    ("self.xs.append(f())", "self.rewards[len(self.xs) - 1] = r", "latest entry of Mine.xs"),
+    ("self.xs.clear()\nself.xs.append(f())", "self.total[arm] += r * (arm in self.xs)", "latest entry of Mine.xs"),
     ("self.xs[t] = f()", "self.total[arm] += r * self.xs[g()]", "latest entry of Mine.xs"),
 ]
 
@@ -134,9 +142,25 @@ def test_attribute_with_two_readings_is_refused(choice, update, reason):
     assert reason in analyse(choice, update).refusal
 
 
+@pytest.mark.parametrize(
+    ("update", "builds_on_it"),
+    [
+        ("for k in range(3):\n self.p[k] = self.total[k]", False),
+        ("for k in range(3):\n self.p[k] *= r", True),
+        ("for k in range(3):\n self.p[k] += r", True),
+        ("for k in f():\n self.p[k] = r", True),
+        ("self.p[arm] = r", True),
+    ],
+)
+def test_listed_array_may_be_computed_anew_in_a_loop(update, builds_on_it):
+    state = analyse("return f(self.p)", f"{USES_P}\n{update}", remembers=("p",))
+    assert bool(state.refusal) == builds_on_it
+
+
 def test_counter_that_names_the_play_is_restored():
     assert analyse("self.n += 1", "self.total[self.n % 3] += r", takes_arm=False).attributes.keys() == {("n",)}
 
 
-def test_row_through_which_update_learns_is_not_copied():
-    assert analyse("self.row = self.table[f()]", "self.row += r").attributes == {("row",): Lending.REFERENCE}
+@pytest.mark.parametrize("update", ["self.row += r", "for k in range(len(self.row)):\n self.row[k] = r"])
+def test_row_through_which_update_learns_is_not_copied(update):
+    assert analyse("self.row = self.table[f()]", update).attributes == {("row",): Lending.REFERENCE}

@@ -415,6 +415,16 @@ def test_class_on_arrays_gets_back_its_arrays(arrivals):
     assert play(env, OnArrays) == play(env, ToldOnArrays)
 
 
+def test_column_numbers_that_act_sets_stay_in_their_columns():
+    class Numbering(ToldOnArrays):
+        def act(self, t, context=None):
+            self.lanes = np.arange(self.total.shape[1])
+            return super().act(t)
+
+    env = environment("bernoulli", means=MEANS, delay="exponential:5")
+    assert play(env, Numbering) == play(env, ToldOnArrays)
+
+
 def test_number_that_a_class_on_arrays_sets_for_update_is_refused():
     class Cooling(ToldOnArrays):
         def act(self, t, context=None):
