@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 MOST_CHOICES = 1000  # distinct values of a categorical column
+_MAX_STRAY_SHARE = 0.1  # cells with a word in another letter case, relative to the usual spelling
 SIMPLE_NUMBER = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # digits with at most one mark, as most cells are
 AMBIGUOUS = r"[+-]?[1-9][0-9]{0,2}%s[0-9]{3}"
 SPACES = "[\u00a0\u2000-\u200a\u202f]"  # Unicode spaces that look like an ASCII space
@@ -101,8 +102,8 @@ def clean_columns(
             numeric[name] = numbers
         elif near_duplicates is not None:
             remarks.append(
-                f"column {quote_cell(name)} has {quote_cell(near_duplicates[0])} and {quote_cell(near_duplicates[1])}, "
-                "which count as one category"
+                f"column {quote_cell(name)} has {quote_cell(near_duplicates[0])} and {quote_cell(near_duplicates[1])}: "
+                "a rare spelling of a category or a class counts as the usual one"
             )
 
     marks = {numbers.mark for numbers in numeric.values()} - {None}
@@ -212,12 +213,20 @@ def find_near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
 
 
 def choose_spellings(counts: Mapping[str, int]) -> dict[str, str]:
-    """Map the rarer spellings of each word to the most frequent spelling. Very many words are ids, and stay apart."""
+    """Map the rarer spellings of each word to the most frequent spelling.
+
+    Very many words are ids, and stay apart. So do frequent words that differ in letter case, such as Aa and AA.
+    """
+
+    def is_misspelt(word: str, spelling: str) -> bool:
+        is_rare = counts[word] <= max(1, _MAX_STRAY_SHARE * counts[spelling])
+        return word != spelling and (is_rare or word.casefold() != spelling.casefold())
+
     if len(counts) > MOST_CHOICES:
         return {}
     words = sorted(counts, key=lambda word: (-counts[word], word))
     usual = {fold_spelling(word): word for word in reversed(words)}
-    return {word: spelling for word in words if (spelling := usual[fold_spelling(word)]) != word}
+    return {word: spelling for word in words if is_misspelt(word, spelling := usual[fold_spelling(word)])}
 
 
 def _guess_decimal_mark(separator: str, numbers: _NumericTexts) -> str | None:

@@ -16,7 +16,7 @@ from ...errors import BadParameter
 from ...protocol import FloatArray, IntArray
 from ...system.shell import shell_quote
 from .cells import is_missing, parse_numbers, quote_cell
-from .columns import MOST_CHOICES, choose_spellings, clean_columns, is_lists, is_words
+from .columns import MOST_CHOICES, choose_spellings, clean_columns, find_near_duplicates, is_lists, is_words
 from .size import check_size
 from .sparse_columns import SparseColumn
 from .times import list_time_readings, parse_iso_dates, parse_times
@@ -313,11 +313,12 @@ class Table:
 
         Args:
             name: Name of the column.
-            what: What a value is, such as "arm", for messages.
-            most: The largest allowed number of distinct values. With another limit, the values are ids, in which
-                letter case matters.
+            what: What a value is, such as "arm". Classes, labels and categories are typed by people, and may be
+                misspelt: see `choose_spellings`. Other values count as they were written.
+            most: The largest allowed number of distinct values.
         """
-        column = self.as_categories(name) if most == MOST_CHOICES else self.as_written(name)
+        is_class = what in ("class", "label")
+        column = self.as_categories(name) if is_class or what == "category" else self.as_written(name)
         location = f"{self.name}: column {quote_cell(name)}"
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
         missing = np.flatnonzero(column.isna().to_numpy())
@@ -334,6 +335,12 @@ class Table:
             raise BadParameter(
                 f"{location} holds {len(distinct)} different values, too many for {expected} (at most {most}): "
                 "check that it is the right column"
+            )
+
+        if is_class and (twins := find_near_duplicates(word for word in distinct if isinstance(word, str))):
+            raise BadParameter(
+                f"{location} has {quote_cell(twins[0])} and {quote_cell(twins[1])}, which may be one class or two. "
+                "For one class, use one spelling; for two, rename one of them"
             )
 
         values = sorted(distinct.tolist(), key=lambda value: (isinstance(value, str), value))

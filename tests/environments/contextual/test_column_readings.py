@@ -170,6 +170,25 @@ def test_spellings_of_a_word_are_one_class():
     assert spec.build(Streams(size=2)).problem.arm_names == ("basic", "family")
 
 
+@pytest.mark.parametrize("declare", [declare_table, declare_log])
+def test_frequent_codes_that_differ_in_case_are_different_categories(declare):
+    spec = declare(genotype=["AA", "Aa", "aa"] * (N // 3))
+
+    assert {source.key for source in list_sources(spec)} == {0, "AA", "Aa", "aa"}
+
+
+def test_frequent_classes_that_differ_in_case_are_refused():
+    with pytest.raises(BadParameter, match="'II' and 'ii', which may be one class or two"):
+        list_sources(declare_table(plan=["II", "ii", "V"] * (N // 3)))
+
+
+def test_arms_that_differ_in_case_are_different_arms():
+    log = pd.DataFrame({"action": ["BUY NOW", "Buy now", "Order"] * 20, "reward": [0, 1] * 30})
+    spec = environment("logged", data=log, propensity="shares")
+
+    assert spec.build(Streams(size=2)).problem.arm_names == ("BUY NOW", "Buy now", "Order")
+
+
 def test_policy_plays_other_tables_by_the_names_of_their_columns():
     table = TABLE.assign(income=np.arange(N) % 7 / 2, region=["north", "south", "west"] * (N // 3))
     respelt = table.iloc[:, ::-1].assign(region=table["region"].str.upper()).rename(columns={"age": "Age"})
