@@ -79,7 +79,10 @@ def _is_no_variant(rows: Rows, label: object) -> bool:
     """Whether a label is a tool's mark or a summary. A name that a variant may have, too, needs evidence in numbers."""
     words = normalise_heading(label)
     is_summary = rows.are_totals and words in ("average", "sum")
-    if not is_summary and not names.PERHAPS_NO_VARIANT.fullmatch(words):
+    if names.TOOL_MARK.fullmatch(str(label).casefold()):
+        return True
+    is_marked_none = words == "none" and not str(label).isalpha()
+    if not (is_summary or is_marked_none or names.PERHAPS_NO_VARIANT.fullmatch(words)):
         return bool(names.NO_VARIANT.fullmatch(words))
 
     roles = _list_additive_roles(rows) if rows.are_totals else []
