@@ -45,11 +45,19 @@ def refuse_adjacency_lists(parameters: Mapping[str, Any], count_arms: Callable[[
 def refuse_matrices_in_turn(parameters: Mapping[str, Any]) -> None:
     """Refuse a matrix without labels among ``graphs``, if another graph lists its nodes in an order of its own."""
     n_arms = len(get_note("graphs").get("node_order", ()))
-    shapes = [getattr(graph, "shape", ()) for graph in _list_graphs(parameters)[1] if not hasattr(graph, "columns")]
-    if (n_arms, n_arms) in shapes:
+    unlabelled = (graph for graph in _list_graphs(parameters)[1] if not hasattr(graph, "columns"))
+    if any(getattr(graph, "shape", ()) == (n_arms, n_arms) and _depends_on_order(graph) for graph in unlabelled):
         raise ValueError(
             f"graphs has a matrix without labels, beside a graph whose nodes have another order than the arms. {REMEDY}"
         )
+
+
+def _depends_on_order(matrix: Any) -> bool:
+    """Return whether another order of the nodes may change a matrix, unlike that of a complete or empty graph."""
+    if not isinstance(matrix, np.ndarray):
+        return True
+    is_loop = np.eye(len(matrix), dtype=np.bool_)
+    return any(np.unique(np.asarray(matrix)[entries]).size > 1 for entries in (is_loop, ~is_loop))
 
 
 def store_edge_probability(

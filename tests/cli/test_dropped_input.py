@@ -151,6 +151,7 @@ def test_delay_option_replaces_the_delay_of_a_study_without_a_warning():
 
 def test_text_false_does_not_shuffle_except_in_a_stored_run():
     assert STUDY.replace(shuffle_arms="false").shuffle_arms is False
+    assert [STUDY.replace(shuffle_arms=text).shuffle_arms for text in "01"] == [False, True]
     with pytest.raises(BadParameter, match="shuffle_arms must be True or False"):
         STUDY.replace(shuffle_arms="never")
     assert Experiment.from_json(STUDY.as_json() | {"shuffle_arms": "false"}).shuffle_arms is True

@@ -109,6 +109,13 @@ def test_order_that_zeros_cannot_tell_is_refused(name):
         declare(name, MATRIX > 0, nx.to_numpy_array(GRAPH)).build(Streams(0, 2))
 
 
+@pytest.mark.parametrize("matrix", [np.eye(len(GRAPH)), np.ones((len(GRAPH), len(GRAPH)))])
+def test_matrix_among_graphs_in_turn_needs_no_labels_if_the_order_has_no_effect(matrix):
+    spec = environment("graph_feedback", of=INNER, graphs=[GRAPH, matrix], weights="ignore")
+
+    assert spec.build(Streams(0, 2)).problem.n_arms == len(GRAPH)
+
+
 def test_matrix_among_graphs_in_turn_is_refused():
     spec = environment("graph_feedback", of=INNER, graphs=[GRAPH, nx.to_numpy_array(GRAPH)], weights="ignore")
 

@@ -48,6 +48,8 @@ def _find_rows(lines: Sequence[str], content: bytes, unmarked: bytes, is_header:
         cells = [cell.strip() for cell in line[1:].split(separator.strip(" ") or None)]
         if [True, *map(is_word, cells[1:])] != form or cells[0] in names or is_header(cells):
             continue
+        if all(form) and names.isdisjoint([line[0] + cells[0], *cells]) and content.lstrip().startswith(line.encode()):
+            continue  # a title, such as "#my graph"
         if not line[1].isdecimal() and line[0] + cells[0] not in names:
             raise ValueError(
                 f"the line {quote_cell(line)} may be a comment or a row. For a comment, put a blank after {line[0]}; "

@@ -27,6 +27,25 @@ def test_mark_of_a_tool_and_summary_are_no_variants(row):
     assert list_variants(*row) == ["control", "shipping"]
 
 
+@pytest.mark.parametrize("mark", ["__multiple__", "$multiple", "(other)"])
+def test_mark_of_a_tool_is_no_variant_however_many_visitors_it_has(mark):
+    assert list_variants(mark, 4000, 500) == ["control", "shipping"]
+
+
+def test_small_holdout_is_a_variant():
+    assert list_variants("none", 2000, 40) == ["control", "shipping", "none"]
+    assert list_variants("(none)", 2000, 40) == ["control", "shipping"]
+
+
+@pytest.mark.parametrize(
+    "footer", ["(2 rows)", "(2 rows affected)", "Made by us", "Exported 2026-05-01", "*provisional"]
+)
+def test_footer_of_an_export_is_no_variant(tmp_path, footer):
+    (tmp_path / "test.csv").write_text(f"variant,visitors,conversions\nA,1000,42\nB,1000,70\n{footer}\n")
+
+    assert [variant.name for variant in abtest(tmp_path / "test.csv").variants] == ["A", "B"]
+
+
 @pytest.mark.parametrize("header", ["", "0,1,2\n", "a,b,c\n"])
 def test_column_of_user_numbers_is_no_variant(tmp_path, header):
     file = tmp_path / "test.csv"

@@ -368,3 +368,18 @@ def test_direction_is_advised_only_if_it_tells_the_weights_apart(weights):
     for remedy in [(links, weights), (links + "0,1,0.4\n", "ignore"), (f"# directed\n{links}1,0,0.4\n", weights)]:
         problem = declare_weighted(*remedy).problem
         assert (problem.n_learners or problem.n_arms) == 3
+
+
+@pytest.mark.parametrize("comment", ["#my graph", "#u v", "%our club"])
+def test_first_line_that_has_no_node_is_a_comment(comment):
+    assert format_graph(read_content(f"{comment}\nann bob\nbob cy\n")) == "ann bob cy: ann-bob bob-cy"
+
+
+def test_last_edge_from_a_node_called_all_is_kept():
+    assert "all-0" in format_graph(read_content("source,target\nann,bob\nbob,cy\nall,0\n"))
+
+
+def test_weights_of_a_bipartite_graph_are_no_nodes():
+    edges = "".join(f"{i} {j} {1 + (i + j) % 3}\n" for i in range(3) for j in range(3, 8))
+
+    assert format_graph(read_content(edges)) == format_graph(read_content("source target weight\n" + edges))

@@ -147,3 +147,19 @@ def test_comment_total_and_header_of_pandas_are_no_edges(tmp_path, content):
     (tmp_path / "edges.txt").write_text(content)
 
     assert len(read_graph(tmp_path / "edges.txt", Nodes("graph", "arm", 100)).ends) == 2
+
+
+def test_last_arm_whose_number_can_be_no_summary_is_kept(tmp_path):
+    (tmp_path / "means.csv").write_text("arm,mean\nemail,0.1\nsms,0.2\nall,0.4\n")
+    assert read_column(tmp_path / "means.csv", "means").labels == ("email", "sms", "all")
+
+    (tmp_path / "means.csv").write_text("arm,mean\nemail,0.1\nsms,0.2\nall,0.12\n")
+    with pytest.raises(BadParameter, match="'all' is not the sum"):
+        read_column(tmp_path / "means.csv", "means")
+
+
+def test_refusal_of_a_total_names_no_class(tmp_path):
+    (tmp_path / "test.csv").write_text("variant,visitors\nA,100\nB,200\nTotal,250\n")
+
+    with pytest.raises(BadParameter, match=r"test\.csv: the last row: 'Total'"):
+        read_table(str(tmp_path / "test.csv"))
