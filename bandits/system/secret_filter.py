@@ -33,12 +33,20 @@ _QUANTITY_NAME = re.compile(  # as NUM_PASSES, KEY_DIM and TOKEN_BUDGET
 _SETTING_NAME = re.compile(  # the stored form of a dict has its "keys"
     r"_(FILE|PATH|DIR|NAME|MODEL|COLUMN|SOCK)$|KEYWORD|PASSAGE|AUTHOR(?!IZ)|^KEYS$", re.IGNORECASE
 )
+_ORDINARY_WORD = re.compile(  # such a part of a name only looks like that of a secret
+    r"BYPASS|COMPASS|PASSES|MONKEY|KEYBOARD|CREDIT"
+    r"|(?<![A-Z])(ARM|BEST|CACHE|CONTEXT|DATA|DATASET|FEATURE|GROUP|IMAGE|INPUT|ITEM|LABEL|LAST|METRIC|OUTPUT|REWARD"
+    r"|SORT|SPLIT|STATE|TARGET|TASK|TEXT|TIE)_?KEY"
+    r"|(?<![A-Z])(BOS|CLS|END|EOS|MASK|MAX|PAD|PLACEHOLDER|SEP|SPECIAL|START|STOP|UNK)_?TOKEN",
+    re.IGNORECASE,
+)
+_FILE_NAME = re.compile(r"[\w./~-]+\.(csv|tsv|txt|jsonl?|parquet|np[yz]|pt|pem|toml|ya?ml)")
 _CREDENTIAL_NAME = re.compile(
     r"(PASSWORD|PASSWD|PASSPHRASE|_PWD|SECRET|AUTHORIZATION|(API|ACCESS|SECRET|PRIVATE|ACCOUNT)[_-]?KEYS?"
     r"|(API|ACCESS|AUTH|BEARER|REFRESH|HF|HUB)[_-]?TOKEN|(DB|USER)_PASS)$",
     re.IGNORECASE,
 )
-_CREDENTIAL_VARIABLE = re.compile(r"((?<![A-Z])(PASS|PIN|PW|PAT|OTP)|(?<!PAD_|EOS_|BOS_|MAX_)TOKEN)$", re.IGNORECASE)
+_CREDENTIAL_VARIABLE = re.compile(r"((?<![A-Z])(PASS|PIN|PW|PAT|OTP)|TOKEN)$", re.IGNORECASE)
 
 MIN_LENGTH = 4  # a shorter value, such as that of KEYTIMEOUT=1, occurs in any text by chance
 _PLACEHOLDERS = frozenset({"none", "null", "empty", "dummy", "test", "unused", "true", "false", "[mask]"})
@@ -139,11 +147,20 @@ def _is_credential(name: str, value: str) -> bool:
         return False
     if is_credential_name(name):
         return True
-    if not _SECRET_NAME.search(name) or _SETTING_NAME.search(name):
+    if not _SECRET_NAME.search(name) or _is_setting(name, value):
         return False
     if name.lower().endswith("token") and _TOKEN.fullmatch(value):
         return True
     return " " not in value and bool(_RANDOM_PART.search(value))
+
+
+def _is_setting(name: str, value: str) -> bool:
+    """Return whether a text is ordinary although its name suggests a secret, as in ``SORT_KEY=mean_reward``."""
+    if is_credential_name(name):
+        return False
+    if _SETTING_NAME.search(name) or _FILE_NAME.fullmatch(value):
+        return True
+    return not _SECRET_NAME.search(_ORDINARY_WORD.sub("_", name)) and not is_random_token(value)
 
 
 def _is_distinctive(secret: str) -> bool:
@@ -163,7 +180,7 @@ def _select_secret_values(variables: Iterable[tuple[str | bytes, str | bytes]]) 
         is_evident = _is_credential(name, value) or _CREDENTIAL_VARIABLE.search(name) or _is_distinctive(value)
         if passwords := _URL_PASSWORD.findall(value):
             secrets.update(passwords)
-        elif is_evident and is_secret_variable(name, value) and not _SETTING_NAME.search(name):
+        elif is_evident and is_secret_variable(name, value) and not _is_setting(name, value):
             secrets.add(value.strip())
     return frozenset(secrets)
 
