@@ -88,7 +88,7 @@ def check_module_values(definitions: Sequence[object]) -> None:
         raise PluginError(
             f"{'.'.join(filter(None, (owner, name)))} in {file} has another value in a worker than in your process, "
             f"and cannot be sent, for it has more than {MAX_BYTES // 2**20} MB or cannot be pickled. Let the module "
-            "give it the same value at each import, or build it in the constructor"
+            "give it the same value at each import, or load it in a function with functools.cache"
         )
 
 

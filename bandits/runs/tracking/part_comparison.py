@@ -16,7 +16,7 @@ from .code_record import hash_copies
 from .staleness import iter_part_metadata
 
 _REMEDY = "Repeat one of the runs with the code and the inputs of the other, or read both with 'bandits show A B'"
-_GLOBAL_REMEDY = ". If the variable only holds the number of the job, let the class read no more than it needs"
+_GLOBAL_REMEDY = ". If the variable only holds the job's number or start time, keep it out of the class's code"
 
 
 class _Run(Provenance):
