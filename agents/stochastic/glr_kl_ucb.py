@@ -97,6 +97,7 @@ class GLRKLUCB(IndexPolicy):
 
     uses_horizon = True
     changes_played_arm_only = False
+    remembers = ()  # act corrects `forgotten`, but a late reward needs the latest value
 
     def __init__(
         self,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from typing import Any
 
 Path = tuple[str, ...]
@@ -16,9 +15,10 @@ def read_part(holder: Any, step: str, default: Any = None) -> Any:
     """Return an attribute, the entry of a dict, or the item of a list."""
     if isinstance(holder, Mapping):
         return holder.get(_find_key(holder, step), default)
-    with suppress(AttributeError, IndexError, ValueError):  # the last is for an empty cell of a closure
-        return holder[int(step)] if isinstance(holder, list | tuple) and step.isdigit() else getattr(holder, step)
-    return default
+    try:
+        return holder[int(step)] if step.isdigit() and isinstance(holder, list | tuple) else getattr(holder, step)
+    except (AttributeError, IndexError, ValueError):  # the last is for an empty cell of a closure
+        return default
 
 
 def write_part(holder: Any, step: str, value: Any) -> None:
@@ -41,7 +41,8 @@ def expand_path(holder: Any, path: Path) -> Iterator[tuple[Path, Any]]:
         parts = [(str(key), part) for key, part in items]
     for step, part in parts:
         if part is not _MISSING:
-            yield from (((step, *rest), value) for rest, value in expand_path(part, path[1:]))
+            for rest, value in expand_path(part, path[1:]):
+                yield (step, *rest), value
 
 
 def list_parts(holder: Any, path: Path) -> Iterator[Any]:

@@ -88,6 +88,16 @@ def test_copy_of_an_agent_has_the_numbers_of_the_original(plugin, entry):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("name", ["glr_kl_ucb", "etc", "delayed_ucb"])
+def test_copy_whose_choice_writes_learnt_state_has_the_numbers_of_the_original_under_delays(plugin, name):
+    late = environment("piecewise", means=[[0.95, 0.3], [0.05, 0.6]], starts=[1, 200], delay=5)
+
+    copied = play(late, load_copy(plugin, lookup("agent", name)).name, 600)
+
+    np.testing.assert_array_equal(copied, play(late, name, 600))
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("entry", ENVIRONMENTS, ids=lambda entry: entry.name)
 def test_copy_of_an_environment_has_the_numbers_of_the_original(plugin, entry):
     copy = load_copy(plugin, entry)

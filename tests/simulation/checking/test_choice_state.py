@@ -4,6 +4,7 @@ from collections import deque
 from functools import wraps
 from textwrap import indent
 
+import numba
 import numpy as np
 import pytest
 
@@ -31,6 +32,11 @@ def logged(method):
 
 def timed(method):
     return wraps(method)(logged(method))
+
+
+@numba.njit
+def add_reward(total, arm, reward):
+    total[arm] += reward
 
 
 def remember(agent, arm):
@@ -103,6 +109,7 @@ LEFT_ALONE = [
     ("if t % 64 == 1:\n self.total = np.zeros(3)", "self.total[arm] += r"),
     ("if t % 64 == 1:\n self.model = Expert()", "self.model.weights[arm] += r"),
     ("self.total *= 0.9", "self.total[arm] += r"),
+    ("self.total *= 0.9", "add_reward(self.total, arm, r)"),
     ("self.total = [0.9 * x for x in self.total]", "self.total[arm] += r"),
     ("self.work = f()", "self.work = g(r)\nself.total += self.work"),
     ("if self.is_done:\n self.is_done = False", "if not self.is_done:\n self.is_done = True"),

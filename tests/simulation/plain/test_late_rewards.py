@@ -425,6 +425,24 @@ def test_column_numbers_that_act_sets_stay_in_their_columns():
     assert play(env, Numbering) == play(env, ToldOnArrays)
 
 
+def test_array_in_which_update_learns_unseen_is_refused():
+    class Discounting(ToldOnArrays):
+        def act(self, t, context=None):
+            self.total *= 0.9
+            return self.total.argmin(axis=0)
+
+        def update(self, t, action, feedback):
+            np.put_along_axis(self.total, action[None], feedback.reward + 0.1, axis=0)
+
+    class Declaring(Discounting):
+        remembers = ()
+
+    env = environment("bernoulli", means=MEANS, delay=2)
+    with pytest.raises(BanditsError, match=r"both the choice and update change Discounting.total"):
+        play(env, Discounting)
+    assert play(env, Declaring)[1] == ""
+
+
 def test_number_that_a_class_on_arrays_sets_for_update_is_refused():
     class Cooling(ToldOnArrays):
         def act(self, t, context=None):
