@@ -28,6 +28,7 @@ _SYNONYMS = {
     "select_arm": _CHOICE_NAMES,
     "update": ("learn",),
     "index": ("compute_index",),
+    "estimate_statistics": ("estimates",),
     "step": ("pull", "train_step", "training_step"),
     "make_optimiser": ("build_optimizer", "configure_optimizers", "create_optimizer", "get_optimizer"),
 }

@@ -30,7 +30,7 @@ from bandits.fast_paths import stands_for
 from bandits.neural.agents import TorchAgent
 from bandits.numerics.kernels import kernel
 from bandits.protocol import RoundKernels
-from bandits.registry import entries
+from bandits.registry import entries, lookup
 from bandits.simulation.cell import Cell
 from bandits.simulation.checking import overrides
 from bandits.simulation.job import SimulationJob
@@ -357,3 +357,13 @@ def test_user_kernels_are_used_only_if_consistent_with_the_methods():
 
     with pytest.warns(UserWarning, match="other numbers by round 1"):
         assert regret(0) == 0
+
+
+def test_estimates_that_a_consensus_agent_would_not_use_are_refused():
+    class OwnEstimates(lookup("agent", "consensus_ucb").target):
+        def estimates(self):
+            return 2 * self.statistics
+
+    team = environment("collaborative", n_learners=3, n_bandits=1, n_arms=3)
+    with pytest.raises(BadParameter, match=r"OwnEstimates.estimates is never called.*override estimate_statistics"):
+        simulate(team, OwnEstimates, horizon=10, replications=2)

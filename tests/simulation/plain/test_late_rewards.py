@@ -450,9 +450,9 @@ def test_number_that_a_class_on_arrays_sets_for_update_is_refused():
             return super().act(t)
 
         def update(self, t, action, feedback):
-            self.total[action, self.lanes] += self.rate * feedback.reward
+            self.total[self.arm, self.lanes] += self.rate * feedback.reward
 
-    with pytest.raises(BanditsError, match=r"act changes Cooling.rate for update"):
+    with pytest.raises(BanditsError, match=r"act changes Cooling.rate for update.* remembers = \('arm',\)"):
         play(environment("bernoulli", means=MEANS, delay=2), Cooling)
 
 
