@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 
 from ...numerics.arrays import FloatArray
+
+_MAX_SPARSE_DENSITY = 0.1  # share of entries that are not 0, up to which a sparse product is faster
 
 
 def ridge_regression(
@@ -30,15 +34,26 @@ def logistic_regression(
         mean = float(np.clip(np.average(reward, weights=weight), 1e-6, 1 - 1e-6))
         theta[-1] = np.log(mean / (1 - mean))
 
+    rows = _compress_rows(x)
     for _ in range(50):
-        rate = logistic(x @ theta)
-        gradient = x.T @ (weight * (reward - rate)) - penalty * (theta - centre)
-        curvature = (x * (weight * rate * (1 - rate))[:, None]).T @ x + penalty * np.eye(len(theta))
+        rate = logistic(rows @ theta)
+        gradient = rows.T @ (weight * (reward - rate)) - penalty * (theta - centre)
+        curvature = (rows * (weight * rate * (1 - rate))[:, None]).T @ rows + penalty * np.eye(len(theta))
         step = np.linalg.solve(curvature, gradient)
         theta += step / max(1.0, float(np.abs(step).max()))  # at most 1 in any direction
         if np.abs(step).max() < 1e-8:
             break
     return theta
+
+
+def _compress_rows(x: FloatArray) -> Any:
+    """Return features that are mostly 0, such as the indicators of many categories, as a sparse array."""
+    from scipy.sparse import csr_array
+
+    is_filled = x != 0
+    if np.count_nonzero(is_filled) > _MAX_SPARSE_DENSITY * x.size:
+        return x
+    return csr_array((x[is_filled], np.divmod(np.flatnonzero(is_filled), x.shape[1])), shape=x.shape)
 
 
 def logistic(logit: FloatArray) -> FloatArray:
