@@ -413,5 +413,6 @@ def find_nearest_name(name: str, known: Iterable[str]) -> str | None:
     names = {simplify(candidate): candidate for candidate in sorted(known, reverse=True)}
     completions = sorted((letters for letters in names if len(typed) > 2 and letters.startswith(typed)), key=len)
     cutoff = {2: 0.66, 3: 0.66, 4: 0.75}.get(len(typed), 0.8)  # a short name may have one wrong letter, too
-    nearest = completions or difflib.get_close_matches(typed, names, n=1, cutoff=cutoff)
+    similar = sorted(difflib.get_close_matches(typed, names, cutoff=cutoff))  # of equal matches, "ucb1" before "ucbv"
+    nearest = completions or sorted(similar, key=lambda letters: -difflib.SequenceMatcher(None, letters, typed).ratio())
     return names[nearest[0]] if nearest and typed else None

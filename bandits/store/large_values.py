@@ -113,9 +113,10 @@ def _convert_parameters(cells: pa.Table, convert: Callable[[str], str], result_t
         if name.endswith("parameters"):
             column = as_single_array(cells[name].cast(PARAMETERS_TYPE))
             used = set(column.indices.to_pylist())  # a selection of rows keeps the whole dictionary
-            texts = [convert(text.as_py()) if k in used else "" for k, text in enumerate(column.dictionary)]
-            converted = pa.DictionaryArray.from_arrays(column.indices, pa.array(texts, pa.string()))
-            cells = cells.set_column(position, name, converted.cast(result_type))
+            stored = [text.as_py() if k in used else "" for k, text in enumerate(column.dictionary)]
+            if (texts := [text and convert(text) for text in stored]) != stored:  # `pa.array` imports pandas
+                column = pa.DictionaryArray.from_arrays(column.indices, pa.array(texts, pa.string()))
+            cells = cells.set_column(position, name, column.cast(result_type))
     return cells
 
 

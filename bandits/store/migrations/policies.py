@@ -12,8 +12,8 @@ from typing import Any
 
 import numpy as np
 
+from .pins import drop_fields_of_pins
 from .releases import find_version_in_release, is_before, list_retired_versions
-from .runs import drop_fields_of_pins
 from .version_table import LAST_RELEASES
 
 FORMAT = 2

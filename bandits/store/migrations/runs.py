@@ -14,6 +14,7 @@ from typing import Any
 import pyarrow as pa
 
 from .labels import add_title_parts
+from .pins import drop_fields_of_pins
 from .releases import RELEASES, find_version_in_release, is_before, list_retired_versions
 
 FORMAT = 2
@@ -24,7 +25,6 @@ Row = dict[str, Any]  # of cells.parquet
 _SPEC_LISTS = {
     "environments": "environment", "agents": "agent", "trials": "trial", "against": "trial", "about": "trial",
 }  # fmt: skip  # a table
-_FIELDS_OF_PINS = ("constructs", "stored_by", "plain_parameters")
 _WORDS_OF_DIFFERENCES = (", so the merged run may mix two experiments", ", so results may differ: ")
 
 _CONJECTURED_LOWER_BOUNDS = (
@@ -88,19 +88,6 @@ def find_played_release(entries: Entries, kind: str, name: str) -> str | None:
     default = entries["experiment"].get("release") or entries["versions"].get("bandits")
     played = {spec.get("release") or default for spec in _list_specs(entries, kind) if spec["name"] == name}
     return next((release for release in RELEASES if release in played), default)
-
-
-def drop_fields_of_pins(stored: Any) -> Any:
-    """Return stored specifications, at any depth, without the fields by which a pin selected code up to 0.19.0."""
-    if isinstance(stored, list):
-        return [*map(drop_fields_of_pins, stored)]
-    if not isinstance(stored, Mapping):
-        return stored
-
-    dropped: tuple[str, ...] = ()
-    if "name" in stored and "parameters" in stored:
-        dropped = (*_FIELDS_OF_PINS, "types") if stored.get("plain_parameters") else _FIELDS_OF_PINS
-    return {name: drop_fields_of_pins(value) for name, value in stored.items() if name not in dropped}
 
 
 def _list_specs(entries: Entries, kind: str | None = None) -> Iterator[Mapping[str, Any]]:

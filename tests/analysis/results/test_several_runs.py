@@ -287,8 +287,5 @@ def test_results_of_an_agent_before_and_after_an_edit_are_not_mixed(tmp_path):
         start(STUDY.replace(agents=agents, replications=4 + 4 * arm), tmp_path / str(arm), SERIAL)
     log = load([tmp_path / "0", tmp_path / "1"])
 
-    for _ in range(2):
-        with pytest.raises(RunFolderError, match=r"edited on .*code has changed"):
-            log.summary()
-
+    assert sorted(log.select(["edited"]).summary()["replications"]) == [4, 4, 8, 8]
     assert list(log.select(["uniform"]).summary()["replications"]) == [8, 8]

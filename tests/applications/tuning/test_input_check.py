@@ -162,7 +162,7 @@ EXPERIMENT = NeuralExperiment(name="reading", trials=[trial("reader")], replicat
 @pytest.mark.slow
 @pytest.mark.parametrize("read", ["Path(self.name).read_text()", "AT_IMPORT[self.name]"])
 @pytest.mark.parametrize("method", [("--by", "random_search", "--sweep", "reader.lr=0.1..0.5:log"), ("--by", "ucb1")])
-def test_trial_search_detects_changed_data_read_by_only_some_trials(bandits, read, method):
+def test_trial_search_detects_changed_data_read_by_only_some_trials(read, method):
     pytest.importorskip("torch")
     Path("study.py").write_text(STUDY.replace("READ", read))
 
@@ -170,12 +170,13 @@ def test_trial_search_detects_changed_data_read_by_only_some_trials(bandits, rea
         Path("a").write_text(a)
         Path("b").write_text(b)
         options = ("--sweep", "reader.name=[a,b]", "--metric", "loss", "--backend", "serial", "--out", "run")
-        return bandits("tune", "study.py", *method, *options, "--budget", budget)
+        command = [sys.executable, "-m", "bandits", "tune", "study.py", *method, *options, "--budget", str(budget)]
+        return subprocess.run(command, capture_output=True, text=True, check=False)  # a process imports the study once
 
-    assert tune(6, "1", "1").code == 0
-    assert "changed" in tune(7, "1", "5").err
-    assert "changed" in tune(7, "5", "1").err
-    assert tune(7, "1", "1").code == 0
+    assert tune(6, "1", "1").returncode == 0
+    assert "changed" in tune(7, "1", "5").stderr
+    assert "changed" in tune(7, "5", "1").stderr
+    assert tune(7, "1", "1").returncode == 0
 
 
 def test_search_runs_while_the_objective_file_has_a_syntax_error():
