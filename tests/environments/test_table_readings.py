@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pandas as pd
 import pytest
 
 from bandits import Streams, agent, environment, simulate
@@ -63,3 +64,10 @@ def test_undeclared_values_and_weights_are_refused(write, rows):
 
     with pytest.raises(BadParameter, match="ARFF row"):
         table.build(Streams())
+
+
+def test_version_of_the_reading_is_no_class_in_the_analysis():
+    table = environment("classification", data=pd.DataFrame({"age": range(20), "plan": ["a", "b"] * 10}), label="plan")
+    (cell,) = simulate(table, "uniform", horizon=5, replications=2).cells
+
+    assert cell.list_nested_names("environment") == {"classification"}

@@ -139,7 +139,7 @@ def _fit_to_problem(
         reason = "needs a context, but the environment has none: run it on linear or classification"
         reasons = dict.fromkeys(CONTEXT_ROLES, reason)
     elif not problem.context.per_arm:
-        reason = "needs features for each arm, but here all arms share one context: run it on linear"
+        reason = "needs features for each arm, but here all arms share one context: take 'context', or run it on linear"
         reasons = dict.fromkeys(("arm_features", "chosen_features"), reason)
     elif call.names.get("features", "arm_features") != "arm_features":
         raise UnsupportedProblem(
