@@ -30,9 +30,7 @@ def describe_sharing(spec: Spec, bandit: IntArray, *, all_play: bool) -> str | N
     if bandit.size == bandit.max() + 1 or takes_world_rng(spec):
         return None
     if is_plain_environment(get_innermost_class(spec)):
-        return (
-            "The learners of a bandit share all draws of the constructor, and no later draw without world_rng."
-        )
+        return "The learners of a bandit share all draws of the constructor, and no later draw without world_rng."
     return "The learners of a bandit share the draws from streams.instance, not from streams.context or streams.reward."
 
 
