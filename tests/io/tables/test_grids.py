@@ -163,3 +163,18 @@ def test_refusal_of_a_total_names_no_class(tmp_path):
 
     with pytest.raises(BadParameter, match=r"test\.csv: the last row: 'Total'"):
         read_table(str(tmp_path / "test.csv"))
+
+
+def test_matrix_keeps_nodes_that_are_named_like_summaries():
+    names = ["min", "max", "sum", "mean"]
+    star = pd.DataFrame([[0, 0, 0, 1]] * 3 + [[1, 1, 1, 0]], names, names)
+
+    assert list(read_graph(star, Nodes("graph", "arm", limit=100)).labels) == names
+
+
+def test_file_that_mixes_encodings_is_refused(tmp_path):
+    rows = "Grün,5000\nBlau,5000\n"
+    (tmp_path / "test.csv").write_bytes(b"variant,visitors\n" + rows.encode() + rows.encode("cp1252"))
+
+    with pytest.raises(BadParameter, match="line 2 is in UTF-8, unlike other lines"):
+        read_table(str(tmp_path / "test.csv"))
