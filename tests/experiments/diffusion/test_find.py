@@ -146,7 +146,7 @@ def test_study_judges_each_budget_and_draws_reward_and_diversity_against_calls(b
 
     assert result.code == 0, result.err
     assert f"Claim: {find_study.CLAIM}\nThis run: " in result.out
-    assert all(f"In {metric} with calls=150" in result.out for metric in ("reward", "diversity"))
+    assert all(f"In {metric} with 150 calls" in result.out for metric in ("reward", "diversity"))
 
     log = load(tmp_path / "run")
     panels = draw_quality(log).axes

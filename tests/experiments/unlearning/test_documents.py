@@ -197,7 +197,8 @@ def test_study_runs_on_a_user_model_and_text(bandits, text_and_model, tmp_path, 
     (cell,) = load(tmp_path / "run").trials
     assert cell.parameters["text"] == str(folder)
 
-    too_few_passages = bandits("run", *options, *changes, "--set", "*.kept=100", "--out", tmp_path / "few")
+    more_kept = [word.replace("kept=6", "kept=100") for word in changes]
+    too_few_passages = bandits("run", *options, *more_kept, "--out", tmp_path / "few")
     assert too_few_passages.code == 2
     assert re.search("50 .*passages.* 208", too_few_passages.err.splitlines()[-1])
 
