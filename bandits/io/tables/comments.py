@@ -19,7 +19,7 @@ def split_off_comments(content: bytes, marks: str, is_header: IsHeader) -> tuple
     """
     marked = re.compile(rf"^[ \t]*[{marks}][^\r\n]*".encode(), re.MULTILINE)
     lines = [line.decode().strip() for line in marked.findall(content)]
-    rows = {line for line in lines if is_missing(re.split(r"[,;\t]", line)[0])}  # a spreadsheet writes #N/A
+    rows = {line for line in lines if is_missing(re.split(r"[,;|\t]", line)[0])}  # a spreadsheet writes #N/A
     if doubtful := [line for line in lines if re.match(r".\w", line) and line not in rows]:
         rows.update(_find_rows(doubtful, content, marked.sub(b"", content), is_header))
     content = marked.sub(lambda line: line[0] if line[0].decode().strip() in rows else b"", content)
@@ -38,15 +38,16 @@ def _find_rows(lines: Sequence[str], content: bytes, unmarked: bytes, is_header:
     others = [[cell.strip() for cell in row] for _, row in numbered_rows]
     if not others or (len(others) == 1 < len(lines) and all(map(is_word, others[0]))):  # at most a header
         return list(lines)
-    if re.search(rb"[,;\t]#(?!N/A)\w", content):  # a target is a hashtag
+    if re.search(rb"[,;|\t]#(?!N/A)\w", content):  # a target is a hashtag
         return [line for line in lines if line.startswith("#")]
 
-    form = [*map(is_word, others[min(len(others) // 2, SAMPLE_ROWS)])]
+    typical = [row for row in others[:SAMPLE_ROWS] if sum(map(bool, row)) > 1] or others  # no title, and no footnote
+    form = [*map(_is_name, typical[len(typical) // 2])]
     names = {cell for row in others for cell in row[:2]}
     rows = []
     for line in lines:
         cells = [cell.strip() for cell in line[1:].split(separator.strip(" ") or None)]
-        if [True, *map(is_word, cells[1:])] != form or cells[0] in names or is_header(cells):
+        if [True, *map(_is_name, cells[1:])] != form or cells[0] in names or is_header(cells):
             continue
         if all(form) and names.isdisjoint([line[0] + cells[0], *cells]) and content.lstrip().startswith(line.encode()):
             continue  # a title, such as "#my graph"
@@ -57,3 +58,8 @@ def _find_rows(lines: Sequence[str], content: bytes, unmarked: bytes, is_header:
             )
         rows.append(line)
     return rows
+
+
+def _is_name(cell: str) -> bool:
+    """Return whether a cell can name an arm or a node, as "oak" and "$5 off" do. A number or "5 kg" cannot."""
+    return is_word(cell) or bool(re.match(r"[^\w\s+.-].*[^\W\d]{2}", cell))

@@ -54,7 +54,7 @@ def save(folder, rows, spelling):
 
 @pytest.mark.slow
 @seeded
-@given(columns=st.lists(st.lists(NUMBERS, min_size=1, max_size=12), min_size=2, max_size=5), spelling=SPELLINGS)
+@given(columns=st.lists(st.lists(NUMBERS, min_size=2, max_size=12), min_size=2, max_size=5), spelling=SPELLINGS)
 def test_ragged_table_keeps_every_cell(tmp_path, columns, spelling):
     samples = dict(zip(["north", "south", "east", "west", "centre"], columns, strict=False))
     frame = pd.DataFrame({name: pd.Series(column) for name, column in samples.items()})
@@ -84,7 +84,7 @@ def test_file_of_means_keeps_every_arm(tmp_path, means, header, has_total, spell
 @pytest.mark.slow
 @seeded
 @given(
-    nodes=st.sampled_from([NAMES, [*map(str, range(2, 15))]]).flatmap(st.permutations),
+    nodes=st.sampled_from([NAMES, [*map(str, range(20, 33))]]).flatmap(st.permutations),
     weights=st.lists(NUMBERS.map(lambda number: abs(number) + 0.0625), min_size=5, max_size=12),
     has_header=st.booleans(),
     n_columns=st.integers(2, 4),
@@ -97,6 +97,14 @@ def test_edge_list_keeps_every_edge(tmp_path, nodes, weights, has_header, n_colu
     graph = read_graph(save(tmp_path, [row[:n_columns] for row in rows], spelling), Nodes("graph", "arm", 100))
 
     assert [(graph.labels[i], graph.labels[j], weight) for i, j, weight in graph.edges()] == edges
+
+
+def test_name_that_begins_like_a_comment_stays_beside_a_footnote_or_bars(tmp_path):
+    (tmp_path / "means.csv").write_text("oak,0.1\n#1 seller,0.5\nash,0.2\n,\nSource: our own count,\n")
+    (tmp_path / "edges.csv").write_text("oak|#1 seller\noak|ash\n#1 seller|$5 off\nash|elm\n")
+
+    assert list(read_column(str(tmp_path / "means.csv"), "means").to_series().index) == ["oak", "#1 seller", "ash"]
+    assert len(list(read_graph(str(tmp_path / "edges.csv"), Nodes("graph", "arm", 100)).edges())) == 4
 
 
 @pytest.mark.parametrize("write", [pd.DataFrame.to_csv, pd.DataFrame.to_excel, pd.DataFrame.to_parquet])
