@@ -31,7 +31,7 @@ def test_core_agent_gives_the_pinned_numbers(name):
     problems = pinned_tests["list_candidate_problems"](entry)
     pinned = pinned_tests["read_pinned_numbers"](entry, entry.version)
 
-    played = {label: pinned_tests["play"](entry, entry.version, problems[label]) for label in pinned}
+    played = {label: pinned_tests["play"](entry, problems[label]) for label in pinned}
 
     assert pinned
     assert played == pinned
