@@ -76,10 +76,11 @@ def test_installed_plugin_wins_although_the_built_in_agents_were_imported_first(
 @pytest.mark.slow
 def test_built_in_experiments_load_whichever_names_are_replaced(tmp_path):
     code = """
+import bandits
 from bandits import registry
 for kind in ("agent", "environment"):
     for entry in registry.entries(kind):
-        getattr(registry, f"register_{kind}")(entry.name)(type("Mine", (), {"__module__": "mine"}))
+        getattr(bandits, f"register_{kind}")(entry.name)(type("Mine", (), {"__module__": "mine"}))
 print(len(registry.entries("experiment")))
 """
 

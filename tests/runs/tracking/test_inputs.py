@@ -125,6 +125,8 @@ def test_update_replays_only_after_an_input_changes(bandits, choose_arm, reader)
     assert bandits(*RUN).err == "kept 2 cells\n"
 
     choose_arm(1)
+    if reader == "global":  # workers play this process's value, so it must import the plug-in again, as a new one would
+        Path("mine.py").write_text("# another comment" + Path("mine.py").read_text())
     bandits(*RUN)
     assert list_regrets() == [1, 1]
 
