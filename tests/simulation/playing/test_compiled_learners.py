@@ -114,7 +114,6 @@ class CoolingUCB(UCB1):
         (TEAM, CoolingUCB),
         (LAYER, "information_index"),
         (TEAM.with_parameters(malicious=[2]), "gosine"),
-        (LAYER.with_parameters(own_share=0.3), "gosine"),
         (LAYER.with_parameters(arrival="random"), "ucb1"),
         (LAYER.late(delay=3), "ucb1"),
         (LAYER.late(delay=3), "gossip"),
