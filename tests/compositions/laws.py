@@ -60,7 +60,7 @@ def list_broken_laws(case, rows):
         agents = {}
         for learners in group_by_agent(case):
             own_turns = [turn for turn in turns if turn.row.learner in learners]
-            spy, broken_here = find_agent(case, own_turns, learners, order)
+            spy, broken_here = find_agent(case, own_turns, learners, order, agents.values())
             agents |= dict.fromkeys(learners, spy)
             broken |= broken_here
 
@@ -210,8 +210,11 @@ def list_choices(spy):
     return [(given, action) for given, action in spy.calls["select"] if action != -1]
 
 
-def find_agent(case, turns, served, order):
-    """Return the spy that has made these plays, and the values that break a law for that spy."""
+def find_agent(case, turns, served, order, taken):
+    """Return the spy that has made these plays, and the values that break a law for that spy.
+
+    Two learners may have made the same plays, so a spy that another learner has ``taken`` comes last.
+    """
     if not turns:
         return None, set()
 
@@ -224,7 +227,9 @@ def find_agent(case, turns, served, order):
         choices = np.ravel([action for _, action in list_choices(spy)])
         if are_same(choices[: len(actions)] if may_play_on else choices, actions):
             candidates.append((spy, set(check_agent(case, spy, turns, served, order))))
-    return min(candidates, key=lambda pair: len(pair[1]), default=(None, {"one choice for each play"}))
+    return min(
+        candidates, key=lambda pair: (len(pair[1]), pair[0] in taken), default=(None, {"one choice for each play"})
+    )
 
 
 def check_agent(case, spy, turns, served, order):

@@ -34,9 +34,13 @@ class Samples(NamedTuple):
 
 
 def find_extra_names(spec: Spec, seed: int, horizon: int) -> frozenset[str]:
-    """Return the names of the extras in the first round of the first replications: the same for every batch."""
+    """Return the names of the extras at the first play of the first replications: the same for every batch."""
     with suppress(Exception):  # the environment may need its agent; a true fault shows again in the run
-        return frozenset(next(_play_rounds(spec.build(Streams(seed, 2)), 2, horizon)))
+        environment = spec.build(Streams(seed, 2))
+        mark_active = environment.problem.active_learners
+        for t, extras in enumerate(_play_rounds(environment, 2, horizon), start=1):
+            if mark_active is None or mark_active(t).any():
+                return frozenset(extras)
     return frozenset()
 
 

@@ -178,3 +178,26 @@ def test_refusal_names_agents_that_cooperate():
 def test_refusal_on_a_shared_environment_is_true(name, reason):
     with pytest.raises(UnsupportedProblem, match=reason):
         play(environment("channels", means=[0.2, 0.5, 0.8], n_players=2), name)
+
+
+@pytest.mark.parametrize("joins", [1, 3])
+def test_update_gets_an_extra_although_no_learner_plays_in_the_first_round(joins):
+    fees = []
+
+    class Market:
+        n_arms = 2
+
+        def step(self, arm):
+            return Feedback(1.0, 0.0, extras={"fee": 0.25})
+
+    class Trader:
+        def select_arm(self):
+            return 0
+
+        def update(self, arm, reward, fee=None):
+            fees.append(fee)
+
+    team = environment("multi_agent", of=environment(Market), n_learners=2, joins=joins)
+    simulate(team, Trader, horizon=5, replications=2)
+
+    assert set(fees) == {0.25}
