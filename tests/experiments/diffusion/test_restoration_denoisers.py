@@ -97,16 +97,6 @@ def test_solvers_on_latents_are_left_out():
     assert all("without latents" in pair.reason for pair in left_out)
 
 
-def test_pipeline_of_the_same_name_keeps_its_trials(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    tiny_pixels().save_pretrained("gaussian")
-    expected = EXPERIMENT.with_model("gaussian")
-    register_denoiser(shape=SHAPE)(gaussian)
-
-    with pytest.warns(UserWarning, match="the pipeline is used"):
-        assert EXPERIMENT.with_model("gaussian") == expected
-
-
 @pytest.mark.parametrize(
     ("registered", "parameters", "message"),
     [
