@@ -2,7 +2,7 @@
 
 `packed` vectorises over lanes, which takes many lanes, and their matrices must fit the cache together. Here matrices
 have the shape (B, M, n), so each is contiguous, and a lane touches only the model that it uses. All else has the lane
-as its last axis. A lane whose weight is 0 is passed over.
+as its last axis. A lane whose weight is 0 is passed over, and so are the zeros of features that are mostly 0.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import numpy as np
 from bandits.numerics.kernels import kernel, log1p, unsigned
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
+from .indicators import add_sparse_outer, add_sparse_product, compute_sparse_square, is_sparse, list_filled
 from .panels import add_outer, product, rotate_in, solve_lower, solve_upper, square, write_eight_squares
 
 
@@ -21,14 +22,19 @@ def add_observation(
 ) -> None:
     """Add ``w x x'`` to the gram and ``w r x`` to the moment (d, M, B) of each lane's model: x is (d, B)."""
     d = len(x)
-    features = np.zeros(len(x))
+    features = np.zeros(d)
+    filled = np.empty(d, np.int64)
     for b in range(reward.size):
         if weight[b] != 0.0:
             m = unsigned(model[b] if gram.shape[1] > 1 else 0)
             for i in range(d):
                 features[i] = x[i, b]
                 moment[i, m, b] += weight[b] * reward[b] * x[i, b]
-            add_outer(gram[b, m], d, weight[b], features)
+            n_filled = list_filled(features, d, filled)
+            if is_sparse(n_filled, d):
+                add_sparse_outer(gram[b, m], filled, n_filled, weight[b], features)
+            else:
+                add_outer(gram[b, m], d, weight[b], features)
 
 
 @kernel
@@ -39,6 +45,7 @@ def sherman_morrison(
     """Apply `packed.sherman_morrison` to each lane's model: theta is (d, M, B), log_det (M, B)."""
     d = len(x)
     features = np.zeros(d + 8)
+    filled = np.empty(d, np.int64)
     u = np.zeros(d + 8)
     block = np.empty(64)
 
@@ -50,7 +57,11 @@ def sherman_morrison(
             for i in range(d):
                 features[i] = x[i, b]
                 u[i] = 0.0
-            product(inverse[b, m], d, features, u, block)
+            n_filled = list_filled(features, d, filled)
+            if is_sparse(n_filled, d):
+                add_sparse_product(inverse[b, m], d, filled, n_filled, features, u)
+            else:
+                product(inverse[b, m], d, features, u, block)
             for i in range(d):
                 variance += features[i] * u[i]
                 residual -= features[i] * theta[i, m, b]
@@ -68,6 +79,8 @@ def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
     """Write the squared widths ``x' inverse x`` of every arm (K, B), at least 0: x is (d, K, B) or (d, 1, B)."""
     d, n_vectors, size = x.shape
     features = np.zeros(d)
+    filled = np.empty(d, np.int64)
+    n_filled = 0
     sums = np.empty(d + 8)
     block = np.empty(64)
 
@@ -76,7 +89,12 @@ def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
             if a < n_vectors:
                 for i in range(d):
                     features[i] = x[i, a, b]
-            total = square(inverse[b, a if inverse.shape[1] > 1 else 0], d, features, sums, block)
+                n_filled = list_filled(features, d, filled)
+            matrix = inverse[b, a if inverse.shape[1] > 1 else 0]
+            if is_sparse(n_filled, d):
+                total = compute_sparse_square(matrix, filled, n_filled, features)
+            else:
+                total = square(matrix, d, features, sums, block)
             out[a, b] = total if total > 0.0 else 0.0
 
 

@@ -18,19 +18,23 @@ ARMS = 3
 SIZE = 2
 
 
-def record_posterior(d, n_models, own_features):
+def record_posterior(d, n_models, own_features, density):
     """Return the state and the samples of 30 rounds around a refresh; some weights are 0."""
     rng = np.random.default_rng(d)
     models = Posterior(n_models, d, SIZE, 0.7)
     exact = []
     drawn = []
+
+    def draw_features(*shape):
+        return np.where(rng.random(shape) < density, rng.normal(size=shape), 0.0)
+
     for t in range(REFRESH - 20, REFRESH + 10):
-        x = rng.normal(size=(d, SIZE))
+        x = draw_features(d, SIZE)
         weight = 0.7 * rng.integers(3, size=SIZE)
         models.learn(t, rng.integers(ARMS, size=SIZE), x, rng.normal(size=SIZE), weight)
         squares = np.empty((ARMS, SIZE))
         sample = np.empty((d, n_models, SIZE))
-        models.squares(rng.normal(size=(d, ARMS if own_features else 1, SIZE)), squares)
+        models.squares(draw_features(d, ARMS if own_features else 1, SIZE), squares)
         models.draw(rng.normal(size=(n_models * d, SIZE)), sample)
         tables = models.gram, models.moment, models.inverse, models.theta, models.log_det, squares
         exact.append([table.tobytes() for table in tables])
@@ -40,10 +44,11 @@ def record_posterior(d, n_models, own_features):
 
 @pytest.mark.parametrize("d", [MANY_FEATURES, MANY_FEATURES + 1, MANY_FEATURES + 15])
 @pytest.mark.parametrize(("n_models", "own_features"), [(1, True), (ARMS, False), (ARMS, True)])
-def test_both_layouts_give_the_same_bits_and_nearly_the_same_draws(d, n_models, own_features, monkeypatch):
-    exact, drawn = record_posterior(d, n_models, own_features)
+@pytest.mark.parametrize("density", [1.0, 0.25, 0.05])  # at 0.25, some vectors count as sparse and others do not
+def test_both_layouts_give_the_same_bits_and_nearly_the_same_draws(d, n_models, own_features, density, monkeypatch):
+    exact, drawn = record_posterior(d, n_models, own_features, density)
     monkeypatch.setattr(_ridge, "MANY_FEATURES", d + 1)
-    expected, expected_draws = record_posterior(d, n_models, own_features)
+    expected, expected_draws = record_posterior(d, n_models, own_features, density)
 
     assert exact == expected
     np.testing.assert_allclose(drawn, expected_draws, rtol=0, atol=1e-12)
