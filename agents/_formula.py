@@ -31,7 +31,7 @@ import inspect
 import numbers
 import typing
 from collections.abc import Callable, Mapping
-from functools import cache
+from functools import cache, partial
 from types import CodeType, FunctionType
 from typing import Any, overload
 from weakref import WeakKeyDictionary
@@ -42,12 +42,13 @@ from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.errors.tracebacks import trim_errors
 from bandits.fast_paths import is_built_in, keeps_compiled_loop
 from bandits.numerics.arrays import zeros
-from bandits.numerics.capture import launch
+from bandits.numerics.capture import interpret_if, launch
 from bandits.numerics.kernels import inline, kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from ._index import IndexPolicy, Tie, add_reward
+from ._policy import has_nan, refuse_nan_index
 from ._rewards import need_unit_interval, reward_scale, warn_of_unknown_scale
 
 Formula = Callable[..., float]
@@ -188,11 +189,15 @@ class FormulaPolicy(IndexPolicy):
         if self._unplayed and not is_built_in(self.formula):  # a user's numba.njit helper raises at a division by 0
             pulls = np.where(pulls == 0.0, 1.0, pulls)
         launch(self._loops[0], (mean, pulls, *others), self._scale, self._constants, t, out)
+        if not is_built_in(self.formula):
+            interpret_if(partial(has_nan, out.ravel()), refuse_nan_index, t, out, self.pulls, self._problem.absent)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._unplayed or not self._can_skip_index():
             return super().act(t)
         launch(self._loops[1], self._record, self._scale, self._constants, self._best, t, self._action)
+        if not is_built_in(self.formula):
+            interpret_if(partial(has_nan, self._best[:1]), self.index, t, self._index)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
@@ -266,15 +271,21 @@ def _build_kernels(formula: Formula, inputs: list[str], parameters: list[str]) -
 
     @kernel
     def choose(record: Record, scale: FloatArray, constants: Any, best: FloatArray, t: int, action: IntArray) -> None:
+        """Write the best arms. If any index is NaN, the scratch ``best`` begins with NaN."""
+        is_undefined = False
         for b in range(action.size):
             best[b] = compute_index(record, scale, constants, t, 0, b)
+            is_undefined |= np.isnan(best[b])
             action[b] = 0
         for k in range(1, scale.size):
             for b in range(action.size):
                 index = compute_index(record, scale, constants, t, k, b)
+                is_undefined |= np.isnan(index)
                 better = index > best[b]
                 best[b] = index if better else best[b]
                 action[b] = k if better else action[b]
+        if is_undefined:
+            best[0] = np.nan
 
     return write, choose, _build_learn_kernel("variance" in inputs, "square_sum" in inputs)
 

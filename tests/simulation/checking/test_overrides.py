@@ -304,6 +304,20 @@ def test_formula_never_sees_zero_pulls_and_is_refused_for_nan():
         play(COINS, agent(mine), compiled=False)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("tie", ["first", "random"])
+@pytest.mark.parametrize("compiled", [False, True])
+def test_formula_is_refused_for_nan_between_recorded_rounds(tie, compiled):
+    @index_policy
+    def mine(mean, pulls, t):
+        return np.nan if t == 700 else mean + np.sqrt(2.0 * np.log(t) / pulls)
+
+    with pytest.raises(PlayError, match="index is NaN") as refusal:
+        play(COINS, agent(mine, tie=tie), compiled=compiled, horizon=1000)
+
+    assert refusal.value.t == 700
+
+
 def test_regret_follows_means_that_a_subclass_has_assigned():
     class Turning(Bernoulli):
         def observe(self, t):
