@@ -42,7 +42,8 @@ def check_observation_limit(agent: Spec, environment: Spec, problem: Problem, ho
     """Refuse a run in which a kernel agent would stop learning at its default limit."""
     takes_turns = environment.parameters.get("arrival") in ("random", "cyclic")
     n_plays = horizon * (problem.n_places or 1) / ((problem.n_learners or 1) if takes_turns else 1)
-    n_observations = round(n_plays * _count_observations_per_play(agent, problem))
+    arriving_share = 1.0 if environment.arrivals is None else 1.0 - environment.arrivals.missing
+    n_observations = round(n_plays * arriving_share * _count_observations_per_play(agent, problem))
     if n_observations > USUAL_LIMIT:
         raise UnsupportedProblem(
             f"can get {n_observations:,} observations, but a kernel agent keeps {USUAL_LIMIT:,} by default, because "

@@ -39,6 +39,7 @@ def test_kernel_agent_learns_customers_who_come_late():
     ("instance", "player", "horizon"),
     [
         (LINEAR, agent("kernel_ts"), 5001),
+        (LINEAR.with_parameters(missing=0.2), agent("kernel_ucb"), 8000),
         (TEAM, CENTRAL, 2000),
         (environment("graph_feedback", of=LINEAR, graph="cycle"), agent("each_observation", learner="kernel_ts"), 2000),
     ],
@@ -55,6 +56,7 @@ def test_run_beyond_the_default_limit_is_refused(instance, player, horizon):
         (TEAM.with_parameters(n_bandits=3), CENTRAL, 2000),
         (TEAM.with_parameters(arrival="cyclic"), CENTRAL, 2000),
         (LINEAR, agent("kernel_ucb", max_observations=700), 10_000),
+        (LINEAR.with_parameters(missing=0.9), agent("kernel_ucb"), 8000),
     ],
 )
 def test_run_within_the_limit_is_accepted(instance, player, horizon):
