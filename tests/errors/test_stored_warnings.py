@@ -360,6 +360,24 @@ def test_helpers_are_no_spellings_of_hooks():
     assert check_hook_names(Mine) is None
 
 
+def test_properties_and_queries_are_no_spellings_of_hooks():
+    class Mine(Plain):
+        @property
+        def selected_arm(self):
+            return self.arm
+
+        def updates(self):
+            return self.count
+
+    class Misspelt(Plain):
+        def updates(self, arm, reward):
+            return self
+
+    assert check_hook_names(Mine) is None
+    with pytest.raises(BanditsError, match=r"Misspelt\.updates is never called"):
+        check_hook_names(Misspelt)
+
+
 def test_unused_hook_stops_the_run():
     class Mine(UCB1):
         def select_arm(self, t):

@@ -6,13 +6,14 @@ import inspect
 from collections.abc import Iterator
 from contextlib import suppress
 from difflib import get_close_matches
+from functools import cached_property
 from types import FunctionType
 
 from ... import interfaces
 from ...errors import BadParameter
 from ...fast_paths import is_built_in
 from ...protocol import method
-from .used_names import is_package_code, list_functions, list_names
+from .used_names import can_return_value, is_package_code, list_functions, list_names
 
 # The methods that the engine calls. `index` is left out: only figures call it directly, which changes no result.
 _OPTIONAL = {name for protocol in vars(interfaces).values() for name in getattr(protocol, "__abstractmethods__", ())}
@@ -61,13 +62,22 @@ def check_hook_names(cls: object) -> None:
         }
         for spelling in get_close_matches(_normalise(name), spellings, 1, _MIN_SIMILARITY):
             hook = spellings[spelling]
-            used_names = set(_list_names(vars(owners[name])[name], set()))
+            member = vars(owners[name])[name]
+            used_names = set(_list_names(member, set()))
             wraps_hook = hook in used_names and "super" not in used_names  # for the user's own calls
-            if not wraps_hook and name not in _find_reachable_names(cls, {name}):
+            if not wraps_hook and _can_replace(member, hook) and name not in _find_reachable_names(cls, {name}):
                 raise BadParameter(
                     f"{cls.__name__}.{name} is never called, so the inherited {hook} would run: override {hook}. If "
                     f"{name} serves another purpose, rename it _{name}"
                 )
+
+
+def _can_replace(member: object, hook: str) -> bool:
+    """Return whether a member has the form of a hook, unlike a property, or a query such as ``updates()``."""
+    if isinstance(member, property | cached_property):
+        return False
+    is_query = isinstance(member, FunctionType) and len(inspect.signature(member).parameters) == 1
+    return not (hook == "update" and is_query and can_return_value(member))
 
 
 def _normalise(name: str) -> str:
