@@ -133,6 +133,16 @@ def test_first_row_that_may_count_or_be_an_edge_needs_the_number_of_nodes():
     assert format_graph(read_content(content, Nodes("graph", "arm", 100, n=6))).endswith("4-5")
 
 
+def test_first_row_that_may_be_the_only_edge_of_the_last_node_is_refused():
+    content = "5 4\n1 2\n2 3\n3 4\n4 1\n"
+    nodes = Nodes("graph", "arm", 100, n=5)
+
+    with pytest.raises(ValueError, match="may count the nodes"):
+        read_content(content, nodes)
+    assert format_graph(read_content(f"source target\n{content}", nodes)) == "1 2 3 4 5: 1-2 1-4 2-3 3-4 4-5"
+    assert format_graph(read_content(f"# {content}", nodes)).endswith(": 1-2 1-4 2-3 3-4")
+
+
 def test_ignored_weights_are_not_validated():
     content = "source,target,weight\n0,1,\n1,2,-3\n"
 
