@@ -130,6 +130,27 @@ def test_marks_that_an_array_drops_are_refused_even_without_liars(learner, compi
         play("unmarked", team)
 
 
+def test_numbers_that_equal_a_marked_arm_can_be_sent_as_a_list():
+    class Counting(Sender):
+        def send(self, t):
+            arm = self.view.as_arm(1)
+            return arm if t % 2 else np.ones(1, dtype=np.uint8)
+
+        def receive(self, t, sender, message):
+            self.total += isinstance(message, np.ndarray) and message.dtype == np.uint8
+
+    class Listing(Counting):
+        def send(self, t):
+            return super().send(t) if t % 2 else list(super().send(t))
+
+    with pytest.raises(BanditsError, match=r"other numbers, send list\(array\)"):
+        play(Counting)
+    rows = play(Listing).to_pandas()
+
+    assert set(rows["total"]) == {HORIZON / 2}
+    assert set(rows["bits"]) == {HORIZON / 2 * (ARM_BITS + 8)}
+
+
 @pytest.mark.filterwarnings("ignore:.*plays in Python")
 @pytest.mark.parametrize(("learner", "compiled"), [(CopiedToArray, False), slow(CopiedToArray, True)])
 def test_marks_that_are_never_sent_get_a_stored_warning(learner, compiled):
