@@ -16,6 +16,7 @@ import random
 import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from contextlib import suppress
 from functools import cached_property
 from inspect import Signature
 from pathlib import PurePath
@@ -29,6 +30,7 @@ from ..errors.tracebacks import strip_trimming
 from ..numerics.jit.compiled import Compiled
 from ..registry import LaterParameter
 from ..system.secret_filter import is_random_token, list_secrets
+from .callables import is_code
 from .library_state import normalise_item, reduce_vectorizer
 from .secret_digests import list_guarded_values
 from .sources import is_installed, read_module_sources
@@ -113,18 +115,26 @@ def fingerprint(target: Any, *, skips_logs: bool = False) -> Fingerprint:
     return Fingerprint(digest, sorted(hasher.modules), sorted(hasher.files), *references, hasher.has_secret, redacted)
 
 
+def fingerprint_code(target: Any) -> str | None:
+    """Hash a class or function like `fingerprint`, but without the data in its globals and class attributes."""
+    with suppress(Exception):  # the target's dependencies may raise anything
+        return _Hasher(skips_data=True).digest(target)
+    return None
+
+
 class _Hasher:
     """Walks a graph of objects in a fixed order, and feeds each into one hash.
 
     Args:
         omitted: Texts to leave out.
         logs: The ids of the lists whose entries are left out.
+        skips_data: Whether to leave out the globals and class attributes that are no code.
 
     Attributes:
         appended, read: The ids of the lists that the code appends to, and of those that it reaches in any other way.
     """
 
-    def __init__(self, omitted: Iterable[str] = (), logs: Set[int] = frozenset()) -> None:
+    def __init__(self, omitted: Iterable[str] = (), logs: Set[int] = frozenset(), *, skips_data: bool = False) -> None:
         self._hash = hashlib.sha256()
         self.modules: set[str] = set()
         self.files: set[str] = set()
@@ -139,6 +149,7 @@ class _Hasher:
         self._secrets = [repr(secret)[1:-1] for secret in list_guarded_values()]
         self._omitted = sorted(repr(text)[1:-1] for text in omitted)
         self._logs = logs
+        self._skips_data = skips_data
         self._seen: dict[int, tuple[int, Any]] = {}  # by id: serial number, and the object, which keeps its id in use
 
     def digest(self, target: Any) -> str:
@@ -243,7 +254,9 @@ class _Hasher:
             elif instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
                 if argument in namespace:
                     self.variables.add((namespace.get("__name__", ""), "", argument))
-                    yield self._select_used_part(namespace[argument], instructions[n_done : n_done + _LOOKAHEAD])
+                    part = self._select_used_part(namespace[argument], instructions[n_done : n_done + _LOOKAHEAD])
+                    if self._is_hashed(part):
+                        yield part
                 elif argument in _DYNAMIC_LOOKUPS:
                     raise TypeError(f"{code.co_qualname} calls {argument}")
 
@@ -282,14 +295,24 @@ class _Hasher:
         if is_installed(cls.__module__) and (cls.__flags__ & _IMMUTABLE_TYPE or _is_importable(cls)):
             return [self._name_installed(cls.__module__, cls.__qualname__)]
         self.variables.add((cls.__module__, cls.__qualname__, ALL))
-        return [type(cls), cls.__bases__, *_list_attributes(vars(cls))]
+        return [type(cls), cls.__bases__, *self._list_attributes(vars(cls))]
 
     def _expand_module(self, module: ModuleType) -> Iterable[Any]:
         if is_installed(module.__name__):
             return [self._name_installed(module.__name__, "")]
         self.modules.add(module.__name__)
         self.variables.add((module.__name__, "", ALL))
-        return _list_attributes(vars(module))
+        return self._list_attributes(vars(module))
+
+    def _list_attributes(self, namespace: Mapping[str, Any]) -> list[tuple[str, Any]]:
+        names = sorted(namespace.keys() - _IGNORED_ATTRIBUTES)
+        return [(name, namespace[name]) for name in names if self._is_hashed(namespace[name])]
+
+    def _is_hashed(self, value: Any) -> bool:
+        """Return whether the value of a global or a class attribute counts. Properties and modules are code, too."""
+        if not self._skips_data:
+            return True
+        return is_code(value) or isinstance(value, ModuleType | Compiled) or hasattr(type(value), "__get__")
 
     def _name_installed(self, module: str, name: str) -> tuple[str, str, str]:
         """Return the module, name and version that identify installed code.
@@ -326,10 +349,6 @@ def _expand_data(value: Any) -> Iterable[Any]:
     if isinstance(state, str):  # the name of a global, such as a function in C
         return [state]
     return [tuple(part) if isinstance(part, Iterator) else part for part in state]
-
-
-def _list_attributes(namespace: Mapping[str, Any]) -> list[tuple[str, Any]]:
-    return [(name, namespace[name]) for name in sorted(namespace) if name not in _IGNORED_ATTRIBUTES]
 
 
 def _is_importable(cls: type) -> bool:

@@ -10,7 +10,7 @@ import pytest
 from bandits import Experiment, environment, load, run
 from bandits.errors import FailureWarning
 from bandits.plugins import module_values
-from bandits.plugins.fingerprint import fingerprint
+from bandits.plugins.fingerprint import fingerprint, fingerprint_code
 from bandits.scheduler import Settings
 
 CONFIG = """
@@ -72,12 +72,30 @@ def test_assigned_value_is_played_and_makes_the_cell_stale(config, assignment, c
 
 
 @pytest.mark.slow
-def test_other_value_that_cannot_be_sent_fails_the_cell(config, monkeypatch):
+@pytest.mark.parametrize(("assignment", "name"), [("TABLE[0] = 1", "TABLE"), ("Fixed.arm = [0] * 1000", "Fixed.arm")])
+def test_other_value_that_cannot_be_sent_fails_the_cell(config, monkeypatch, capsys, assignment, name):
     monkeypatch.setattr(module_values, "MAX_BYTES", 1000)
-    config.TABLE[0] = 1
+    exec(assignment, vars(config))
 
-    with pytest.warns(FailureWarning, match="TABLE in lab_config.py has another value in a worker"):
+    with pytest.warns(FailureWarning, match=f"{name} in lab_config.py has another value in a worker"):
         assert np.isnan(play(config))
+    assert "differs from its file" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("statement", "is_edit"),
+    [
+        ("TABLE = None", False),
+        ("Fixed.arm = np.random.default_rng()", False),
+        ("def choose(): return 1", True),
+        ("Fixed.update = property(choose)", True),
+    ],
+)
+def test_only_code_counts_as_an_edit_of_a_module(config, statement, is_edit):
+    before = fingerprint_code(config.Fixed)
+    exec(statement, vars(config))
+
+    assert (fingerprint_code(config.Fixed) != before) == is_edit
 
 
 def test_option_that_the_class_does_not_read_changes_no_fingerprint(config):

@@ -15,7 +15,7 @@ from typing import cast
 from ...errors import PlayError, PluginError
 from ...plugins.callables import is_code
 from ...plugins.files import hash_plugins, plugins
-from ...plugins.fingerprint import Fingerprint, fingerprint
+from ...plugins.fingerprint import Fingerprint, fingerprint, fingerprint_code
 from ...plugins.module_values import list_variables
 from ...plugins.sources import Source, is_installed, read_loaded_modules, read_local_sources, read_module_sources
 from ...registry import Kind, find
@@ -85,7 +85,7 @@ def _take_fingerprints(names: Sequence[Name]) -> dict[Name, Fingerprint]:
 def _hash_code(names: Sequence[Name]) -> dict[Name, str | None]:
     """Fingerprint the functions and classes among some globals, which are given by module and name."""
     values = {(module, name): getattr(importlib.import_module(module), name, None) for module, name in names}
-    return {name: fingerprint(value).digest for name, value in values.items() if is_code(value)}
+    return {name: fingerprint_code(value) for name, value in values.items() if is_code(value)}
 
 
 def _build_code_state(origin: str, code_fingerprint: Fingerprint) -> CodeState:
