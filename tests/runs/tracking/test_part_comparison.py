@@ -128,6 +128,25 @@ def test_other_file_or_package_is_refused(play, refuse, tmp_path, top, gap, file
     assert f"{name} differs between" in refuse()
 
 
+@slow
+@pytest.mark.filterwarnings("ignore:.* differs between")
+def test_show_advises_no_merge_that_is_refused(play, refuse, bandits):
+    play('os.environ["GAP"]', GAP="0.1")
+    play('os.environ["GAP"]', GAP="0.5")
+    assert "differs between part1 and part2" in refuse()
+
+    shown = bandits("show", "part1", "part2").out
+    assert "cannot be joined" in shown and "bandits merge" not in shown
+
+
+@slow
+def test_show_advises_to_merge_equal_parts(play, bandits):
+    play("0.1")
+    play("0.1")
+
+    assert "'bandits merge' joins the parts" in " ".join(bandits("show", "part1", "part2").out.split())
+
+
 def test_harmless_differences_get_no_warning(play, merge, tmp_path):
     top = """
 ROOT = Path(__file__).parent
