@@ -85,6 +85,8 @@ class LargeValues:
         try:
             data = self._folder.read(name)
             if _hash(data) != digest:
+                data = json.dumps(json.loads(data)).encode()  # an editor or a formatter may have changed the layout
+            if _hash(data) != digest:
                 raise ValueError("it was changed")
         except (OSError, ValueError) as error:
             raise RunFolderError(

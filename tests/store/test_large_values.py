@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import numpy as np
@@ -66,6 +67,9 @@ def test_array_of_several_environments_and_agents_is_stored_once():
     assert all(cell.environment_parameters["rewards"] == TABLE.tolist() for cell in log.cells)
     assert log.cells[0].environment_parameters["rewards"] is log.cells[1].environment_parameters["rewards"]
     assert log.cells[0].agent_parameters["prior"] == TABLE.tolist()
+
+    file.write_text(json.dumps(TABLE.tolist(), indent=2) + "\n")  # as a formatter leaves the file
+    assert load("run").cells[0].agent_parameters["prior"] == TABLE.tolist()
 
     file.write_text("[]")
     with pytest.raises(RunFolderError, match=f"values/{file.name} .it was changed"):
