@@ -104,6 +104,22 @@ def test_agent_that_cannot_be_saved_says_why_in_one_line(tmp_path):
     assert not Policy(agent("lucky"), COINS).exact
 
 
+class KeepsTuple:
+    def __init__(self, n_arms, seed):
+        self.best = (0, 0.0)
+
+    def select_arm(self):
+        return self.best[0]
+
+    def update(self, arm, reward):
+        self.best = (arm, reward)
+
+
+def test_changed_tuple_is_named_as_the_reason_for_not_saving(tmp_path):
+    with pytest.raises(PolicyFileError, match=r"best/0' \(int\) cannot be restored"):
+        train_policy(agent(KeepsTuple), (1, 1.0)).save(tmp_path / "tuple.npz")
+
+
 def test_plugin_agent_is_saved_and_needs_the_plugin_to_load(tmp_path):
     register_agent("counts")(Counts)
     policy = train_policy(agent("counts"), (0, 1.0), (0, 1.0))
