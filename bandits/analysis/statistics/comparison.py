@@ -52,6 +52,7 @@ LARGER_IS_BETTER = frozenset(
 SMALLER_IS_BETTER = frozenset(
     {"regret", "simple_regret", "worst_regret", "error", "lowest", "messages", "bits", "samples", "wrong", "unsolved"}
     | {"bad_episodes", "episodes_to_solve", "regret_per_learner", "regret_per_log_t", "regret_per_sqrt_t", "seconds"}
+    | {"loss", "rmse", "mse", "mae"}
 )
 MAX_VECTORISED_REPLICATIONS = 10_000  # with more replications, one test at a time is as fast, and needs less memory
 FEW_REPLICATIONS = 50  # from here on, only failures in fewer than 6 % of the replications are likely to go unseen

@@ -10,7 +10,6 @@ from .comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER
 Goal = Literal["min", "max"]
 
 _MAXIMISED = LARGER_IS_BETTER | {"auc", "f1", "score"}
-_MINIMISED = SMALLER_IS_BETTER | {"loss", "rmse", "mse", "mae"}
 
 
 def metric_goal(metric: str | None, larger: Container[str] = (), smaller: Container[str] = ()) -> Goal | None:
@@ -25,7 +24,7 @@ def metric_goal(metric: str | None, larger: Container[str] = (), smaller: Contai
         "min" or "max"; None if the metric is unknown, or declared both ways.
     """
     if metric not in larger and metric not in smaller:
-        larger, smaller = _MAXIMISED, _MINIMISED
+        larger, smaller = _MAXIMISED, SMALLER_IS_BETTER
     if (metric in larger) == (metric in smaller):
         return None
     return "max" if metric in larger else "min"
