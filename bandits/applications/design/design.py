@@ -177,9 +177,10 @@ def _count_assigned_units(sample: Sample, unit: Unit | None) -> FloatArray:
 
 def _prepare_rows(table: Table, reading: Reading) -> Rows:
     """Bring a table into long format, and find the roles of its columns."""
+    headings = table.frame.columns
     user_columns = dict(reading.columns)
     variant = user_columns.get("variant")
-    if variant and "+" in variant and variant not in table.frame.columns:
+    if variant and "+" in variant and variant not in headings:
         table = melt_variants(table, variant.split("+"))
         user_columns = user_columns | {"variant": "variant", "revenue": "value"}
     elif "variant" not in user_columns:
@@ -188,9 +189,12 @@ def _prepare_rows(table: Table, reading: Reading) -> Rows:
             user_columns = {"revenue": "value", "visitors": None} | user_columns
         table = long_table
 
+    origins: dict[str, str] = {}
     if "visitors" not in user_columns:
-        table = convert_contingency_table(table)
-    return build_labelled_rows(table, find_columns(table, user_columns), reading)
+        table, origins = convert_contingency_table(table)
+    if "value" not in headings:
+        origins.setdefault("value", "the numbers in the variants' columns")
+    return replace(build_labelled_rows(table, find_columns(table, user_columns), reading), origins=origins)
 
 
 def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading) -> Rows:

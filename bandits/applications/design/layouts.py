@@ -72,8 +72,11 @@ def melt_variants(table: Table, variants: Sequence[str]) -> Table:
     return _build_long_table(table, long_form.dropna(subset="value", ignore_index=True), ", each cell a visitor")
 
 
-def convert_contingency_table(table: Table) -> Table:
-    """Convert a contingency table, with columns such as "click" and "no click", to visitors and conversions."""
+def convert_contingency_table(table: Table) -> tuple[Table, dict[str, str]]:
+    """Convert a contingency table, with columns such as "click" and "no click", to visitors and conversions.
+
+    Also return the origin of the column of conversions: see `Rows.origins`.
+    """
     frame = table.frame
     counts = [name for name in frame.columns if frame[name].dtype.kind in "iu" and not is_yes_no(frame[name])]
     positive_column: Any = names.find_positive_label(counts)
@@ -82,13 +85,14 @@ def convert_contingency_table(table: Table) -> Table:
         if not counts_rows(frame.columns) and table.named and by_heading.keys() == {zero, one}:
             positive_column = by_heading[one]
     if positive_column is None:
-        return table
+        return table, {}
 
     frame = frame.drop(columns=counts).assign(visitors=frame[counts].sum(axis=1))
     is_named = guess_role(str(positive_column)) or names.is_outcome(str(positive_column))
     outcome = positive_column if is_named else UNNAMED_OUTCOME
     frame[outcome] = table.frame[positive_column]
-    return replace_frame(table, frame, f"took {' plus '.join(counts)} for visitors")
+    remark = f"took {' plus '.join(counts)} for visitors"
+    return replace_frame(table, frame, remark), {outcome: f"'{positive_column}'"}
 
 
 def _find_variant_columns(table: Table) -> list[str]:

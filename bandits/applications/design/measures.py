@@ -37,7 +37,8 @@ def find_goal(rows: Rows, *, is_reward: bool = False) -> Goal:
     suggests_less = names.LESS_IS_BETTER.search(normalise_heading(f"{name} {positive_label}")) or names.is_negated(name)
     is_unknown = not is_reward and not _is_surely_a_gain(name, str(positive_label))
     if suggests_less or is_unknown or (has_placebo and not names.names_a_gain(name)):
-        ambiguity = f"cannot tell whether less or more of '{name}' is better"
+        outcome = rows.origins.get(name, f"'{name}'")
+        ambiguity = f"cannot tell whether less or more of {outcome} is better"
         raise rows.question(ambiguity, replace(reading, goal="min"), replace(reading, goal="max"))
 
     is_flag = not rows.are_totals and len(column) > FEW_ROWS and names.guess_role(name) == "conversions"

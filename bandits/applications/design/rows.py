@@ -30,6 +30,7 @@ class Rows:
         reading: What the user said about the table.
         doubts: Other readings that may be right.
         warnings: What may have been misread, a sentence each.
+        origins: For a column that reshaping has made, what the user's table has in its place, worded for messages.
     """
 
     table: Table
@@ -39,6 +40,7 @@ class Rows:
     reading: Reading = field(default_factory=Reading)
     doubts: list[Doubt] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    origins: dict[str, str] = field(default_factory=dict)
 
     @property
     def outcome(self) -> str:

@@ -73,6 +73,20 @@ def keep_variants(rows: Rows) -> None:
         total = _find_total_rows(rows, rows.columns["variant"], np.zeros(len(rows.table), dtype=np.int64))
         if total is not None:
             rows.keep(~total, "with totals of all variants")
+    _refuse_stray_point(rows)
+
+
+def _refuse_stray_point(rows: Rows) -> None:
+    """Refuse two variants that differ in a final point, if one has so few rows that it may be a typing error."""
+    n_rows = rows.column("variant").value_counts().to_dict()
+    share = 0.5 if rows.are_totals else MAX_STRAY_SHARE
+    for label, n in n_rows.items():
+        twin = f"{label}."
+        if twin in n_rows and 0 < min(n, n_rows[twin]) <= share * max(n, n_rows[twin]):
+            raise BadParameter(
+                f"{rows.table.name} has '{label}' and '{twin}', which may be one variant or two. For one variant, use "
+                "one spelling; for two, rename one of them"
+            )
 
 
 def _is_no_variant(rows: Rows, label: object) -> bool:

@@ -59,3 +59,20 @@ def test_empty_cells_of_an_unknown_measure_are_ambiguous():
 
     with pytest.raises(BadParameter, match="may mean 0 or unknown"):
         run_abtest(order_rating=rating)
+
+
+@pytest.mark.parametrize(
+    ("text", "outcome"),
+    [
+        ("A,B\n" + "0,1\n1,1\n0,0\n" * 20, "the numbers in the variants' columns"),
+        ("variant,0,1\nA,960,40\nB,930,70\n", "'1'"),
+        (",A,B\nyes,40,70\nno,960,930\n", "'yes'"),
+        ("variant,value\n" + "A,1.5\nB,2.5\nA,2\nB,4\n" * 20, "'value'"),
+    ],
+    ids=["wide", "crosstab", "transposed", "long"],
+)
+def test_question_for_the_goal_names_what_the_table_has(tmp_path, text, outcome):
+    (tmp_path / "test.csv").write_text(text)
+
+    with pytest.raises(BadParameter, match=f"less or more of {outcome} is better"):
+        abtest(tmp_path / "test.csv")

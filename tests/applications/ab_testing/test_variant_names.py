@@ -56,3 +56,18 @@ def test_column_of_user_numbers_is_no_variant(tmp_path, header):
         abtest(file, goal="max")
     verdict = abtest(file, {"variant": variant, "conversions": outcome}, goal="max")
     assert [variant.mean for variant in verdict.variants] == [0.2, 0.6]
+
+
+def test_stray_point_does_not_split_a_variant():
+    days = pd.DataFrame({"date": pd.date_range("2026-05-01", periods=3).repeat(2), "visitors": 1000})
+    totals = days.assign(variant=["old.", "new", "old", "new", "old", "new"], conversions=[40, 65] * 3)
+    visitors = pd.DataFrame({"variant": ["old.", *["old", "new"] * 200], "converted": [1, *[0, 1, 0, 0] * 100]})
+
+    for table in (totals, visitors):
+        with pytest.raises(BadParameter, match=r"'old' and 'old\.', which may be one variant or two"):
+            abtest(table)
+    assert abtest(totals.replace("old.", "old")).winner == "new"
+
+
+def test_variants_may_differ_in_a_final_point():
+    assert list_variants("shipping.", 10_000, 450) == ["control", "shipping", "shipping."]
