@@ -309,8 +309,9 @@ def test_each_column_of_a_joint_sweep_has_its_own_receiver():
 
 @pytest.mark.parametrize("text", ["none", "1/3", "0,5", "np.inf", "false,n=2"])
 def test_text_that_looks_like_a_value_is_refused_for_a_flag_or_a_number(text):
-    with pytest.raises(BadParameter, match="flag would get the text"):
+    with pytest.raises(BadParameter, match=f"flag would get the text .* write '{text}', and put the whole argument"):
         read_value(text, find_receivers(Annotated, "flag"))
+    assert read_value(f"'{text}'", find_receivers(Annotated, "flag")) == text
     assert read_value(text, find_receivers(Annotated, "norm")) == text
 
 
