@@ -57,8 +57,10 @@ def read_guesses(
     elif right is None and label is not None and guess is not None:
         labels, predictions = _read_class_columns(table, label, guess)
         if None in predictions:
-            row = predictions.index(None) + 1
-            raise BadParameter(f"{table.name}: column '{guess}', row {row} is empty, expected a guess")
+            row = predictions.index(None)
+            raise BadParameter(
+                f"{table.name}: column '{guess}', row {row + 1} is empty, expected a guess{table.suggest_footer(row)}"
+            )
         guesses = np.unique([as_text(cell) for cell in predictions], return_inverse=True)[1].astype(np.int64)
         pairs = list(zip(labels, predictions, strict=True))
         wrong = np.array([np.nan if truth is None else float(truth != prediction) for truth, prediction in pairs])

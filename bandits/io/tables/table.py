@@ -258,8 +258,15 @@ class Table:
             message = f"{location}, row {invalid_rows[0] + 1} is {value}, expected a finite number"
             if what == "features":
                 message += ": fill in or remove such rows, or leave the column out"
-            raise BadParameter(message)
+            raise BadParameter(message + self.suggest_footer(int(invalid_rows[0])))
         return values
+
+    def suggest_footer(self, row: int) -> str:
+        """Return a further sentence for an error if ``row`` is the last row and has only one text; else nothing."""
+        cells = self.frame.iloc[row].dropna().tolist()
+        if row < len(self) - 1 or self.frame.shape[1] < 2 or len(cells) != 1 or not isinstance(cells[0], str):
+            return ""
+        return f". The last line has only {quote_cell(cells[0])}: delete it if it is a footer, or else fill its cells"
 
     def vectors(self, name: str) -> FloatArray:
         """Return a column of lists of numbers, such as an embedding, (n, d); or of `numbers`, (n, 1)."""
@@ -323,7 +330,8 @@ class Table:
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
         missing = np.flatnonzero(column.isna().to_numpy())
         if missing.size:
-            raise BadParameter(f"{location}, row {missing[0] + 1} is empty, expected {expected}")
+            row = int(missing[0])
+            raise BadParameter(f"{location}, row {row + 1} is empty, expected {expected}{self.suggest_footer(row)}")
         if is_lists(column):
             raise BadParameter(
                 f"{location} holds lists, expected {expected} in each row. Rows with several labels play in the "
@@ -337,6 +345,8 @@ class Table:
                 "check that it is the right column"
             )
 
+        if is_class and np.count_nonzero(codes == codes[-1]) == 1 and (remedy := self.suggest_footer(len(self) - 1)):
+            raise BadParameter(f"{location} has {expected} without any features{remedy}")
         if is_class and (twins := find_near_duplicates(word for word in distinct if isinstance(word, str))):
             raise BadParameter(
                 f"{location} has {quote_cell(twins[0])} and {quote_cell(twins[1])}, which may be one class or two. "

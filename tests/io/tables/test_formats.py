@@ -51,6 +51,7 @@ FILES = {
     "visits.csv.bz2": bz2.compress(TEXT),
     "visits.csv.xz": lzma.compress(TEXT),
     "visits.zip": make_zip(**{"visits.csv": TEXT, "__MACOSX/._visits.csv": b"\0"}),
+    "folder.zip": make_zip(**{"may/visits.csv": TEXT, "may/.DS_Store": b"\0", "README.txt": b"Hi", "LICENSE": b"MIT"}),
     "visits.xlsx": make_workbook(Visits=ROWS),
     "notes first.xlsx": make_workbook(
         Notes=[["Exported in May"], ["by Ann"]], Visits=[[], *([None, *row] for row in ROWS)]

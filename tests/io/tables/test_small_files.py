@@ -246,6 +246,14 @@ def test_tree_with_whole_weights_keeps_its_first_columns(header, edges):
     assert list_edges(header + "".join(f"{i},{j},{w}\n" for i, j, w in edges)) == edges
 
 
+@pytest.mark.parametrize("ending", ["gz", "bz2", "xz", "zip", "tar"])
+def test_means_may_be_a_packed_file(ending):
+    MEANS.rename("mean").to_csv(f"means.csv.{ending}")
+    spec = environment("gaussian_side_observations", means=f"means.csv.{ending}", graph="star")
+
+    assert list(spec.parameters["means"]) == MEANS.tolist()
+
+
 def test_single_name_above_edges_between_names_may_be_a_node_or_a_title():
     edges = "bob,cy\ncy,dee\ndee,bob\n"
 

@@ -1,0 +1,41 @@
+"""A last line that may be a footer or a row with empty cells."""
+
+import pytest
+
+from bandits import Streams, abtest, environment
+from bandits.errors import BadParameter
+
+FOOTERS = ["Confidential", "2026-05-01 export"]
+PETS = "kind,colour,weight\n" + "cat,red,4.5\ndog,black,20\ncat,black,3\ndog,red,12\n" * 3
+
+
+def list_classes(path, text, label):
+    path.write_text(text)
+    return environment("classification", data=str(path), label=label).build(Streams(0, 1)).problem.arm_names
+
+
+@pytest.mark.parametrize("footer", FOOTERS)
+def test_empty_number_in_the_last_line_names_the_footer(tmp_path, footer):
+    (tmp_path / "test.csv").write_text(f"variant,visitors,conversions\nA,1000,42\nB,1000,70\n{footer}\n")
+
+    with pytest.raises(BadParameter, match=f"only '{footer}': delete it if it is a footer"):
+        abtest(tmp_path / "test.csv")
+
+
+def test_empty_cell_of_a_row_with_data_suggests_no_footer(tmp_path):
+    (tmp_path / "test.csv").write_text("variant,visitors,conversions\nA,1000,42\nB,1000,70\nC,500,\n")
+
+    with pytest.raises(BadParameter, match=r"row 3 is empty, expected a finite number$"):
+        abtest(tmp_path / "test.csv")
+
+
+@pytest.mark.parametrize("label", ["kind", "colour"])
+@pytest.mark.parametrize("footer", FOOTERS)
+def test_footer_is_no_class(tmp_path, footer, label):
+    with pytest.raises(BadParameter, match=f"only '{footer}': delete it if it is a footer"):
+        list_classes(tmp_path / "pets.csv", f"{PETS}{footer}\n", label)
+
+
+@pytest.mark.parametrize(("row", "classes"), [("dog,,", ("cat", "dog")), ("fox,red,", ("cat", "dog", "fox"))])
+def test_last_row_with_a_known_class_or_with_a_feature_is_data(tmp_path, row, classes):
+    assert list_classes(tmp_path / "pets.csv", f"{PETS}{row}\n", "kind") == classes
