@@ -33,6 +33,8 @@ def fit_ratings(data: str, digest: str | None) -> tuple[list[float], str]:
             "preferred option winner."
         )
 
+    for side in pair:
+        table.check_filled(names[side], table.as_written(names[side]), "an option")
     option_names = [table.as_written(names[side]).astype(str).to_numpy() for side in pair]
     options, codes = np.unique(np.concatenate(option_names), return_inverse=True)
     first, second = codes.reshape(2, -1)

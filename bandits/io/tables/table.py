@@ -268,6 +268,21 @@ class Table:
             return ""
         return f". The last line has only {quote_cell(cells[0])}: delete it if it is a footer, or else fill its cells"
 
+    def check_filled(self, name: str, column: pd.Series, expected: str) -> None:
+        """Refuse an empty cell in the column of this name. ``expected`` describes a value, as in "an arm"."""
+        if (missing := np.flatnonzero(column.isna().to_numpy())).size:
+            raise BadParameter(
+                f"{self.name}: column {quote_cell(name)}, row {missing[0] + 1} is empty, expected {expected}"
+                f"{self.suggest_footer(int(missing[0]))}"
+            )
+
+    def check_last_label(self, name: str) -> None:
+        """Refuse a last row that has only a label, which no other row has: the row may be a footer."""
+        if remedy := self.suggest_footer(len(self) - 1):
+            *others, last = self.column(name).dropna().tolist()
+            if self.column(name).notna().iloc[-1] and last not in others:
+                raise BadParameter(f"{self.name}: column {quote_cell(name)} ends in a label without features{remedy}")
+
     def vectors(self, name: str) -> FloatArray:
         """Return a column of lists of numbers, such as an embedding, (n, d); or of `numbers`, (n, 1)."""
         column = self.column(name)
@@ -328,10 +343,7 @@ class Table:
         column = self.as_categories(name) if is_class or what == "category" else self.as_written(name)
         location = f"{self.name}: column {quote_cell(name)}"
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
-        missing = np.flatnonzero(column.isna().to_numpy())
-        if missing.size:
-            row = int(missing[0])
-            raise BadParameter(f"{location}, row {row + 1} is empty, expected {expected}{self.suggest_footer(row)}")
+        self.check_filled(name, column, expected)
         if is_lists(column):
             raise BadParameter(
                 f"{location} holds lists, expected {expected} in each row. Rows with several labels play in the "
@@ -345,8 +357,8 @@ class Table:
                 "check that it is the right column"
             )
 
-        if is_class and np.count_nonzero(codes == codes[-1]) == 1 and (remedy := self.suggest_footer(len(self) - 1)):
-            raise BadParameter(f"{location} has {expected} without any features{remedy}")
+        if is_class:
+            self.check_last_label(name)
         if is_class and (twins := find_near_duplicates(word for word in distinct if isinstance(word, str))):
             raise BadParameter(
                 f"{location} has {quote_cell(twins[0])} and {quote_cell(twins[1])}, which may be one class or two. "

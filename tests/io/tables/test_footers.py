@@ -39,3 +39,19 @@ def test_footer_is_no_class(tmp_path, footer, label):
 @pytest.mark.parametrize(("row", "classes"), [("dog,,", ("cat", "dog")), ("fox,red,", ("cat", "dog", "fox"))])
 def test_last_row_with_a_known_class_or_with_a_feature_is_data(tmp_path, row, classes):
     assert list_classes(tmp_path / "pets.csv", f"{PETS}{row}\n", "kind") == classes
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "columns"),
+    [
+        ("duels", "model_a,model_b,winner\np,q,model_a\nq,r,model_b\nr,p,tie\n", {}),
+        ("scored", "topic,small,large\nmaths,0,1\ncode,1,1\nmaths,1,0\n", {"scores": ["small", "large"]}),
+        ("scored", "tags,x\np|q,0.5\nq,1.5\nr,2.5\n", {"labels": ["tags"], "features": ["x"]}),
+    ],
+    ids=["votes", "scores", "labels"],
+)
+def test_footer_is_no_option_and_no_label(tmp_path, name, text, columns):
+    (tmp_path / "table.csv").write_text(f"{text}Confidential\n")
+
+    with pytest.raises(BadParameter, match="only 'Confidential': delete it if it is a footer"):
+        environment(name, data=str(tmp_path / "table.csv"), **columns).build(Streams(0, 1))
