@@ -207,3 +207,12 @@ def test_txt_with_unusual_column_names_is_not_taken_for_running_text(inputs, tab
 
     with pytest.raises(BadParameter, match="has the columns 'query' and 'reply'"):
         trial("fine_tune", model=str(inputs / "gpt2"), text=str(tmp_path / "rows.txt")).build().check()
+
+
+@pytest.mark.parametrize("line", ['{"a": 1} is an object', "question\tanswer"])
+def test_running_text_that_begins_like_a_table_is_told_how_to_begin(inputs, tmp_path, line):
+    (tmp_path / "story.txt").write_text(f"{line}\n" + "The dog runs, and the cat sleeps.\n" * 40)
+
+    with pytest.raises(BadParameter, match=r"If story\.txt is running text, begin it with a line of prose") as refusal:
+        trial("fine_tune", model=str(inputs / "gpt2"), text=str(tmp_path / "story.txt")).build().check()
+    assert "_SeveralValues" not in str(refusal.value)

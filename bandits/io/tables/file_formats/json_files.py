@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from ....errors import BadParameter
 from ..cells import quote_cell
 
 if TYPE_CHECKING:
@@ -19,7 +20,7 @@ _ARROW_NUMBER = re.compile(rb'"(?:[^"\\]|\\.)*"|Inf\b|-NaN')
 _PYTHON_NUMBERS = {b"Inf": b"Infinity", b"-NaN": b"NaN"}
 
 
-class _SeveralValues(ValueError):
+class _SeveralValues(BadParameter):
     """A text goes on after its first value, as JSON lines do."""
 
 
