@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from bandits import Policy, agent, environment
+from bandits import Policy, agent, environment, register_agent
 from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.errors import PolicyFileError
 
@@ -82,6 +82,31 @@ def test_experts_of_the_discarded_replication_are_dropped(folder):
     state = read_state(Policy.load(folder / "stacked_ucb-1.npz"), folder / "again.npz")
 
     assert {name.split("/")[1] for name in state if name.startswith("experts/")} == {"0"}
+
+
+@pytest.mark.slow
+def test_policy_that_keeps_its_optimiser_in_an_attribute_loads_with_its_moments(unpack_archive):
+    torch = pytest.importorskip("torch")
+    from bandits.neural.agents import ModuleAgent
+
+    @register_agent("keeps_adam")
+    class KeepsAdam(ModuleAgent):
+        def network(self):
+            return torch.nn.Linear(self.n_features, self.n_arms)
+
+        def make_optimiser(self, parameters):
+            self.adam = torch.optim.Adam(parameters, lr=0.05)
+            return self.adam
+
+        def explore(self, t, scores):
+            return scores.softmax(1)
+
+    file = unpack_archive("policy_with_optimiser") / "keeps_adam.npz"  # saved by 0.4.0
+    policy = Policy.load(file)
+    arrived = read_state(policy, file.with_name("again.npz"))
+
+    assert policy.probabilities(np.ones(2)) == pytest.approx([0.45702, 0.21835, 0.32464], abs=1e-4)
+    assert np.array_equal(arrived["descent/0.exp_avg"], read_policy_file(file)[1]["agent/descent/0.exp_avg"])
 
 
 @pytest.mark.parametrize(

@@ -105,6 +105,20 @@ def _drop_second_experts(state: State, metadata: Metadata) -> State:
     return {path: state[path] for path in state if not path.startswith(discarded)}
 
 
+def _drop_copies_in_optimisers(state: State, metadata: Metadata) -> State:
+    """Drop the copies of weights and moments that 0.4.0 saved with an optimiser of torch in a user's attribute."""
+    prefixes = tuple(_find_agents(state, ("_zero_grad_profile_name",)))
+    if not prefixes:
+        return state
+    originals = [value for path, value in state.items() if not path.startswith(prefixes)]
+
+    def is_copy(path: str) -> bool:
+        is_tensor = path.startswith(prefixes) and path.endswith("/tensor")
+        return is_tensor and any(np.array_equal(state[path], original) for original in originals)
+
+    return {path: state[path] for path in state if not is_copy(path)}
+
+
 def _convert_hash_table(state: State, metadata: Metadata) -> State:
     """Convert version 1 of `hashed_ucb`, whose table had the replication as its second axis.
 
@@ -178,6 +192,7 @@ def _add_dispersions(state: State, metadata: Metadata) -> State:
 
 _STATE_STEPS = (
     _drop_second_experts,
+    _drop_copies_in_optimisers,
     _convert_hash_table,
     _add_payouts,
     _add_thompson_payouts,
