@@ -23,6 +23,8 @@ from bandits.errors import BadParameter, BanditsError, BindingWarning
 from bandits.registry import lookup
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
+from bandits.simulation.plain.spellings import fills_synonyms
+from bandits.system.scopes import set_within
 
 MEANS = np.array([0.5, 0.75, 0.125])
 COINS = environment("bernoulli", means=MEANS.tolist())
@@ -164,6 +166,45 @@ def test_reset_follows_n_arms_and_rng_unless_it_is_a_helper(is_helper, n_calls):
     agent(cls).build(Problem(n_arms=3), Streams(0, 1))
 
     assert len(calls) == n_calls
+
+
+class Forgetting(Agent):
+    def __init__(self, n_arms, rng):
+        self.total = np.array([20.0, 50.0, 70.0])
+
+    def select_arm(self):
+        return int(np.argmax(self.total))
+
+    def reset(self):
+        self.total = [0.0] * 3
+
+
+def test_reset_that_erases_a_prior_is_refused():
+    with pytest.raises(BadParameter, match=r"erases the numbers in Forgetting\.total.*rename the method"):
+        play(COINS, agent(Forgetting))
+
+
+def test_saved_policy_of_a_class_that_erases_its_prior_is_built():
+    with set_within(fills_synonyms, True):
+        player = agent(Forgetting).build(Problem(n_arms=3), Streams(0, 1))
+
+    assert player.act(1).tolist() == [0]
+
+
+@pytest.mark.parametrize(
+    "construct",
+    [
+        lambda self, n_arms, rng: setattr(self, "total", np.zeros(n_arms)),
+        lambda self, n_arms, rng: setattr(self, "total", np.full(n_arms, np.nan)),
+        lambda self, n_arms, rng: setattr(self, "total", np.empty(n_arms)),
+        lambda self, n_arms, rng: setattr(self, "prior", [1.0, 2.0, 3.0]),
+        lambda self, n_arms, rng: (Forgetting.__init__(self, n_arms, rng), self.reset())[1],
+    ],
+)
+def test_reset_that_erases_no_prior_plays(construct):
+    player = agent(extend(Forgetting, __init__=construct)).build(Problem(n_arms=3), Streams(0, 1))
+
+    assert player.act(1).tolist() == [0]
 
 
 @pytest.mark.parametrize("first_draw", [lambda rng: rng.random(), lambda rng: random.Random(rng).random()])

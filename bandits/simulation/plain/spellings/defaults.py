@@ -22,7 +22,7 @@ from .synonyms import HYPERPARAMETER
 
 _SHORTEST_HORIZON = 100  # a smaller T may be a temperature
 
-# True for the agent of a saved policy whose class has learnt with such arguments filled
+# True for the agent of a saved policy whose class has learnt with such arguments filled, and after any reset()
 fills_synonyms: ContextVar[bool] = ContextVar("fills_synonyms", default=False)
 
 
