@@ -30,7 +30,6 @@ from ..errors.tracebacks import strip_trimming
 from ..numerics.jit.compiled import Compiled
 from ..registry import LaterParameter
 from ..system.secret_filter import is_random_token, list_secrets
-from .callables import is_code
 from .library_state import normalise_item, reduce_vectorizer
 from .secret_digests import list_guarded_values
 from .sources import is_installed, read_module_sources
@@ -309,10 +308,10 @@ class _Hasher:
         return [(name, namespace[name]) for name in names if self._is_hashed(namespace[name])]
 
     def _is_hashed(self, value: Any) -> bool:
-        """Return whether the value of a global or a class attribute counts. Properties and modules are code, too."""
+        """Return whether a global or a class attribute counts. Functions and properties are descriptors."""
         if not self._skips_data:
             return True
-        return is_code(value) or isinstance(value, ModuleType | Compiled) or hasattr(type(value), "__get__")
+        return isinstance(value, type | ModuleType | Compiled) or hasattr(type(value), "__get__")
 
     def _name_installed(self, module: str, name: str) -> tuple[str, str, str]:
         """Return the module, name and version that identify installed code.
