@@ -154,7 +154,7 @@ def test_study_judges_each_budget_and_draws_reward_and_diversity_against_calls(b
     assert [label.get_text() for label in panels[1].get_xticklabels()] == ["150", "300", "600"]
 
     log.cells = [replace(cell, counts=()) for cell in log.cells]
-    assert [axes.get_title() for axes in draw_quality(log).axes[:3]] == ["calls=150", "calls=300", "calls=600"]
+    assert [axes.get_title() for axes in draw_quality(log).axes[:3]] == ["calls 150", "calls 300", "calls 600"]
 
 
 @pytest.mark.slow
