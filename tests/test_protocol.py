@@ -65,7 +65,7 @@ def test_protocol_documents_every_attribute_that_the_engine_reads():
     assert "bandit" in accessed
     text = Path(protocol.__file__).read_text() + Path(interfaces.__file__).read_text()
     documented = set(re.findall(r"(?:``|def |^    )(\w+)[(`:]", text, flags=re.M))
-    assert accessed - documented <= {"__dict__"}  # which Python defines, and no user
+    assert accessed - documented == set()
 
 
 def test_supports_needs_every_method_of_a_protocol_and_a_list_for_phases():

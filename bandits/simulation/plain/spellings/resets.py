@@ -36,11 +36,11 @@ def reset_keeping_priors(agent: Any) -> None:
             )
 
 
-def _copy_numbers(agent: object) -> dict[str, FloatArray]:
+def _copy_numbers(holder: object) -> dict[str, FloatArray]:
     """Return copies of the attributes that are arrays or lists of numbers, unless they are empty."""
     return {
         name: np.array(value, dtype=np.float64)
-        for name, value in getattr(agent, "__dict__", {}).items()
+        for name, value in getattr(holder, "__dict__", {}).items()
         if _holds_numbers(value)
     }
 
