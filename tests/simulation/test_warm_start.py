@@ -330,14 +330,31 @@ SETTINGS = {
     "multi_agent": in_team(warm(environment("bernoulli", means=[0.1, 0.2, 0.3, 0.4, 0.5, 0.7]))),
 }
 AGENTS = [(entry.origin.split(".")[2], entry.name) for entry in entries("agent") if entry.built_in]
+AGENTS_BY_REFUSAL = {
+    "lets some learners play before the others": "centralised centralised_ucb",
+    "learns only about the active sets": "chawla_context_aware chawla_context_unaware full_sharing gosine gosine_async "
+    "gosine_context_aware gosine_context_unaware gossip isolated_ucb same_bandit_gosine",
+    "learns only from arms that it chose": "exp3_g exp3_set",
+    "needs the parameter": "each_observation epsilon_greedy_lp",
+    "needs contexts": "club dis_linucb sclub",
+    "needs a multi-player environment": "mc_top_m musical_chairs sic_mmab",
+    "needs exactly 2 arms": "bayes_optimal",
+    "needs exponential, gamma, Poisson or Pareto rewards": "thompson_jeffreys",
+}
+REFUSALS = {name: refusal for refusal, names in AGENTS_BY_REFUSAL.items() for name in names.split()}
+
+
+@pytest.mark.parametrize(("setting", "name"), [pair for pair in AGENTS if pair[1] in REFUSALS])
+def test_agent_that_cannot_play_is_refused_with_its_reason(setting, name):
+    with pytest.raises((UnsupportedProblem, BadParameter), match=REFUSALS[name]):
+        make_cell(SETTINGS[setting], name, 45)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("setting", "name"), [pair for pair in AGENTS if pair[0] in SETTINGS])
+@pytest.mark.parametrize(
+    ("setting", "name"), [(setting, name) for setting, name in AGENTS if setting in SETTINGS and name not in REFUSALS]
+)
 def test_captured_history_of_every_agent_has_the_bits_of_python(setting, name):
-    try:
-        cell = make_cell(SETTINGS[setting], name, 45)
-    except (UnsupportedProblem, BadParameter) as refusal:
-        pytest.skip(str(refusal))
+    cell = make_cell(SETTINGS[setting], name, 45)
 
     assert play_rows(cell, compiled=True).equals(play_rows(cell, compiled=False))

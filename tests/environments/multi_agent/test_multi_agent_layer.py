@@ -11,7 +11,7 @@ from bandits.environments.stochastic.bernoulli import Bernoulli
 from bandits.errors import BanditsError
 from bandits.numerics.learner_streams import LearnerStreams
 from bandits.protocol import Traits
-from bandits.registry import entries
+from bandits.registry import entries, lookup
 
 LINEAR = environment("linear", n_arms=10, n_features=5, sd=0.5)
 DRIFT = environment("drifting", n_arms=8, volatility=0.02)
@@ -307,23 +307,45 @@ def test_own_share_is_refused_for_an_unknown_benchmark():
         simulate_final_rows(make_team(environment(Hindsight, means=[0.1, 0.2]), own_share=0.5), "ucb1")
 
 
+REFUSED = [
+    "assortment",
+    "black_box",
+    "budget",
+    "collaborative",
+    "deep_sea",
+    "labels",
+    "logged",
+    "logged_pages",
+    "mdp",
+    "multi_agent",
+    "personal_ranking",
+    "preferred_episodes",
+    "ranking",
+    "replaced_arms",
+    "river_swim",
+    "several_arms",
+]
+COUPLED = ["channels"]  # its learners share one environment, so there are no copies to compare
 EXAMPLES = [
     pytest.param(entry.name, example, id=f"{entry.name}-{k}", marks=[] if entry.name == "jumping" else pytest.mark.slow)
     for entry in entries("environment")
-    if entry.built_in and entry.name != "gymnasium"
+    if entry.built_in and entry.name not in ("gymnasium", *REFUSED, *COUPLED)
     for k, example in enumerate(entry.target.examples)
 ]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", REFUSED)
+def test_layer_refuses_an_environment_that_it_cannot_copy(name):
+    for example in lookup("environment", name).target.examples:
+        with pytest.raises(BanditsError, match="multi_agent does not support"):
+            make_team(environment(name, **example), 2).build(Streams(5, 4))
 
 
 @pytest.mark.parametrize(("name", "example"), EXAMPLES)
 def test_learners_of_a_bandit_have_equal_means_for_equal_contexts(name, example):
     inner = environment(name, **example)
-    try:
-        make_team(inner, 2).build(Streams(5, 4))
-    except BanditsError:
-        pytest.skip("the layer refuses this environment")
-    if inner.build(Streams(5, 4)).problem.n_learners is not None:
-        pytest.skip("coupled learners share one environment, so there are no copies to compare")
+    make_team(inner, 2).build(Streams(5, 4))
     first = LearnerStreams(Streams(5, 4), 1, 1)
     other = LearnerStreams(Streams(5, 4), 1, 3)
     if inner.build(first).problem.context is not None:
