@@ -36,7 +36,7 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike
 
-from ..errors.doubts import add_doubt
+from ..errors import BadParameter
 from ..feedback_graph import FeedbackGraph
 from ..labels.alignment import align
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
@@ -188,13 +188,16 @@ def precisions(sigma: ArrayLike) -> FloatArray:
     return squares
 
 
-def warn_of_zeros(sigma: ArrayLike) -> None:
-    """Warn of a noise matrix with zeros and no infinite entry, which is how an adjacency matrix looks."""
+def refuse_adjacency_matrix(sigma: ArrayLike) -> None:
+    """Refuse a noise matrix (K, K) whose zeros may stand for missing edges, because no entry is infinite."""
     sd = np.asarray(sigma, dtype=np.float64)
-    if (sd == 0).any() and sd.any() and np.isfinite(sd).all():
-        add_doubt(
+    if not sd.any() or not np.isfinite(sd).all():
+        return
+    has_zeros_between_arms = np.count_nonzero(sd == 0) > np.count_nonzero(sd.diagonal() == 0)
+    if has_zeros_between_arms or (not sd.all() and np.isin(sd, (0, 1)).all()):
+        raise BadParameter(
             "sigma has zeros and no inf, like an adjacency matrix, but 0 means an observation without noise. Write inf "
-            "where nothing is observed, or pass an adjacency matrix as the environment's graph."
+            "where nothing is observed, or pass the matrix as the graph. If the zeros are meant, write 1e-9 for them"
         )
 
 

@@ -27,7 +27,7 @@ _ADJACENCY_ADVICE = (
 
 
 def check_noise_matrix(problem: Problem) -> None:
-    """Check that ``observation_sd`` holds noise levels, and warn if it looks like a multiple of an adjacency matrix.
+    """Check that ``observation_sd`` holds noise levels, and does not look like a multiple of an adjacency matrix.
 
     Raises:
         ValueError: The matrix has the wrong shape or a negative entry, or is an adjacency matrix.
@@ -49,7 +49,7 @@ def check_noise_matrix(problem: Problem) -> None:
     if matrix.dtype == bool or levels == [0, 1]:
         raise ValueError(f"observation_sd is an adjacency matrix, but {_ADJACENCY_ADVICE}")
     if 0 in levels and matrix.any() and np.isfinite(matrix).all():
-        add_doubt(f"observation_sd has zeros and no np.inf: {_ADJACENCY_ADVICE}")
+        raise ValueError(f"observation_sd has zeros and no np.inf: {_ADJACENCY_ADVICE}")
 
 
 def guard_step(environment: Environment, *, warns: bool = True) -> Step:

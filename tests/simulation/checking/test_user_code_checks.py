@@ -82,6 +82,7 @@ def test_nan_for_unseen_arms_plays_as_zero_does():
         ({"show": lambda self, drawn, action: np.where(EDGES[:, action], drawn, np.nan)}, "is nan, expected a number"),
         ({"levels": EDGES}, "is an adjacency matrix"),
         ({"levels": 1.0 * EDGES}, "is an adjacency matrix"),
+        ({"levels": 0.5 * EDGES}, "has zeros and no np.inf"),
         ({"levels": np.ones(3)}, r"expected \(3, 3\)"),
         ({"draw": lambda self, t: np.array([self.streams.reward.normal(t) for _ in MEANS])}, "same random numbers"),
         ({"observe": lambda self, t: self.streams.reward.normals(t, 1).fill(0)}, "same random numbers"),
@@ -92,16 +93,9 @@ def test_wrong_side_observations_or_draws_are_refused(body, message):
         play(make_variant(Ring, **body))
 
 
-@pytest.mark.parametrize(
-    ("body", "message"),
-    [
-        ({"show": lambda self, drawn, action: np.where(EDGES[:, action], drawn, 0.0)}, "is exactly 0"),
-        ({"levels": 0.5 * EDGES}, "has zeros and no np.inf"),
-    ],
-)
-def test_suspicious_observations_cause_a_warning(body, message):
-    with pytest.warns(UserWarning, match=message):
-        play(make_variant(Ring, **body))
+def test_observation_of_exactly_0_causes_a_warning():
+    with pytest.warns(UserWarning, match="is exactly 0"):
+        play(make_variant(Ring, show=lambda self, drawn, action: np.where(EDGES[:, action], drawn, 0.0)))
 
 
 @pytest.mark.slow
