@@ -9,8 +9,8 @@ is O(log T), and the constant a sum over a clique cover of the feedback graph ra
 
 For Bernoulli rewards ``scale`` is 1, as in [1]. For Gaussian rewards, which [1] does not have, ``scale`` is the largest
 noise level with which the arm may be observed, so that the bonus holds for all of its observations; where there is only
-one level this is `pooled_ucb`. Sleeping arms and arms without a self-loop are handled as in `pooled_ucb`. If the
-noise level of an edge differs between rounds, ``scale`` counts the edge's lowest level, with a warning.
+one level this is `pooled_ucb`. Sleeping arms and arms without a self-loop are handled as in `pooled_ucb`. If an
+edge is noisier in a later round than the default assumes, the agent stops and asks for ``scale``.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
@@ -21,7 +21,7 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import Assumption, checks, register_agent
-from bandits.errors.doubts import add_doubt
+from bandits.errors import BadParameter
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.streams import Streams
@@ -64,16 +64,18 @@ class UCBN(PooledUCB):
 
     def choose(self, t: int) -> IntArray:
         if self._problem.graph_at is not None and self._noise_may_rise:
-            self._warn_of_noisier_edges(self._problem.graph_at(t))
+            self._refuse_noisier_edges(self._problem.graph_at(t))
         return super().choose(t)
 
-    def _warn_of_noisier_edges(self, graph: FeedbackGraph) -> None:
-        """Warn once if an edge of the round is noisier than the scale of the arm that it reveals."""
+    def _refuse_noisier_edges(self, graph: FeedbackGraph) -> None:
+        """Refuse an edge of the round that is noisier than the scale of the arm that it reveals."""
         largest = np.zeros(self.n_arms)
         np.maximum.at(largest, self.side.graph.seen, self.side.graph.sd)
         if (graph.sd > largest[graph.seen]).any():
-            self._noise_may_rise = False
-            add_doubt("ucb_n explores too little, because an edge is noisier in some rounds: pass scale=")
+            raise BadParameter(
+                "ucb_n would explore too little, because an edge is noisier in some rounds: pass the highest noise "
+                "level of all graphs as scale="
+            )
 
     def weigh_edges(self) -> FloatArray:
         """Return the weight ``scale^-2`` of each edge, (E,). An arm's weights are equal, so its mean is unweighted."""
