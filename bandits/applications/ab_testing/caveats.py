@@ -15,10 +15,9 @@ REVERSAL_Z = 3.5  # standard errors by which the leader is behind in a segment
 
 
 def list_warnings(design: Design) -> tuple[str, ...]:
-    """Return a warning for each misread column, outlier, reversal in a segment, or missing count of visitors."""
+    """Return a warning for each outlier, reversal in a segment, or missing count of visitors."""
     outcome = design.rows.columns[design.rows.outcome]
     return (
-        *(f"{warning[0].upper()}{warning[1:]}" for warning in design.rows.warnings),
         *_warn_of_outlier(design.sample, outcome),
         *_warn_of_reversal(design),
         *_warn_of_missing_visitors(design, outcome),

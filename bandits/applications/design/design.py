@@ -7,8 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from ...errors.doubts import add_doubt
-from ...io.tables.identifiers import describe_merged_ids
+from ...io.tables.identifiers import refuse_merged_ids
 from ...io.tables.nested import split_json_columns
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray
@@ -211,7 +210,7 @@ def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading)
 
     ids = [name for name in labels if name != columns.get("variant")]
     units = {columns[role] for role in ("user", "unit") if role in columns} or ids
-    warnings = list(filter(None, (describe_merged_ids(table, name) for name in ids if name in units)))
-    for warning in warnings:
-        add_doubt(warning)
-    return Rows(table, columns, reading=reading, warnings=warnings)
+    for name in ids:
+        if name in units:
+            refuse_merged_ids(table, name)
+    return Rows(table, columns, reading=reading)

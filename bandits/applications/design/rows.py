@@ -29,7 +29,6 @@ class Rows:
         notes: What was assumed or left out, a sentence each.
         reading: What the user said about the table.
         doubts: Other readings that may be right.
-        warnings: What may have been misread, a sentence each.
         origins: For a column that reshaping has made, what the user's table has in its place, worded for messages.
     """
 
@@ -39,7 +38,6 @@ class Rows:
     notes: list[str] = field(default_factory=list)
     reading: Reading = field(default_factory=Reading)
     doubts: list[Doubt] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
     origins: dict[str, str] = field(default_factory=dict)
 
     @property

@@ -9,6 +9,7 @@ import pytest
 from pyarrow import feather, parquet
 
 from bandits import abtest
+from bandits.errors import BadParameter
 
 FIRST = 1_600_000_000_000_000_001
 USERS = [row % 100 for row in range(400)]
@@ -72,7 +73,7 @@ def test_long_ids_beside_gaps_stay_distinct(store, form, name_user):
 def test_ids_that_pandas_has_rounded_are_read_again_as_texts(store):
     file = store(make_table(lambda user: FIRST + user), "csv")
 
-    with pytest.warns(UserWarning, match=r"may count as one.*read_csv\(file, dtype=\{'user_id': str\}\)"):
+    with pytest.raises(BadParameter, match=r"may count as one.*read_csv\(file, dtype=\{'user_id': str\}\)"):
         abtest(pd.read_csv(file))
 
     assert count_visitors(pd.read_csv(file, dtype={"user_id": str})) == [51, 51]
