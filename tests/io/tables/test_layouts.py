@@ -135,7 +135,7 @@ def test_encoding_is_judged_by_all_lines(tmp_path):
     assert table.frame["city"].iloc[-1] == "Zürich Genève"
 
 
-@pytest.mark.parametrize("heading", ["BMI", "MZ", "ID3"])
+@pytest.mark.parametrize("heading", ["BMI", "MZ", "ID3", "LGBM", "myID3"])
 @pytest.mark.parametrize("encoding", ["utf-8", "cp1252"])
 def test_heading_like_the_signature_of_a_binary_format_is_text(tmp_path, heading, encoding):
     table = read_content(tmp_path, f"{heading},city\n22,Zürich\n25,Köln\n".encode(encoding))
