@@ -55,3 +55,12 @@ def test_footer_is_no_option_and_no_label(tmp_path, name, text, columns):
 
     with pytest.raises(BadParameter, match="only 'Confidential': delete it if it is a footer"):
         environment(name, data=str(tmp_path / "table.csv"), **columns).build(Streams(0, 1))
+
+
+@pytest.mark.parametrize("tags", ["p", "p|r"])
+def test_last_row_with_known_labels_in_a_new_combination_is_data(tmp_path, tags):
+    (tmp_path / "table.csv").write_text(f"tags,x\np|q,0.5\nq,1.5\nr,2.5\n{tags},\n")
+
+    spec = environment("scored", data=str(tmp_path / "table.csv"), labels=["tags"], features=["x"])
+
+    assert spec.build(Streams(0, 1)).problem.arm_names == ("p", "q", "r")
