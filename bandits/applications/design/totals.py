@@ -8,6 +8,7 @@ from dataclasses import replace
 import numpy as np
 
 from ...errors import BadParameter
+from ...io.tables.cells import quote_cell
 from ...io.tables.columns import is_number
 from ...io.tables.margins import summarises
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
@@ -62,6 +63,8 @@ def keep_variants(rows: Rows) -> None:
             "Fill in the variant in every row"
         )
     rows.keep(variant.notna(), "without a variant")
+    if not rows.are_totals:
+        _drop_footer(rows)
 
     labels = list(rows.column("variant").unique())
     non_variants = [label for label in labels if _is_no_variant(rows, label)]
@@ -74,6 +77,17 @@ def keep_variants(rows: Rows) -> None:
         if total is not None:
             rows.keep(~total, "with totals of all variants")
     _refuse_stray_point(rows)
+
+
+def _drop_footer(rows: Rows) -> None:
+    """Drop the last lines if each has only a text that no other row has. Each would count as a variant's visitor."""
+    if not len(rows.table) or not rows.table.suggest_footer(len(rows.table) - 1):
+        return
+    variant = rows.column("variant")
+    is_lone_text = ~variant.duplicated(keep=False) & (rows.table.frame.count(axis=1) == 1)
+    is_footer = np.logical_and.accumulate(is_lone_text.to_numpy()[::-1])[::-1]
+    if variant[~is_footer].nunique() >= 2:
+        rows.keep(~is_footer, f"at the end with only a text, such as {quote_cell(variant.iloc[-1])}")
 
 
 def _refuse_stray_point(rows: Rows) -> None:

@@ -64,3 +64,21 @@ def test_last_row_with_known_labels_in_a_new_combination_is_data(tmp_path, tags)
     spec = environment("scored", data=str(tmp_path / "table.csv"), labels=["tags"], features=["x"])
 
     assert spec.build(Streams(0, 1)).problem.arm_names == ("p", "q", "r")
+
+
+@pytest.mark.parametrize("failure", ["", "0"])
+@pytest.mark.parametrize("footer", ["Confidential", "Internal,\nConfidential,"])
+def test_footer_below_visitors_is_no_variant(tmp_path, footer, failure):
+    visitors = f"old,1\nnew,1\nold,{failure}\nnew,{failure}\n" * 20
+    (tmp_path / "test.csv").write_text(f"variant,converted\n{visitors}{footer}\n")
+
+    verdict = abtest(tmp_path / "test.csv")
+
+    assert {variant.name: variant.visitors for variant in verdict.variants} == {"new": 40, "old": 40}
+    assert "at the end with only a text, such as 'Confidential'" in " ".join(verdict.remarks)
+
+
+def test_last_visitor_with_an_empty_outcome_counts(tmp_path):
+    (tmp_path / "test.csv").write_text("variant,converted\n" + "old,1\nnew,1\nold,\nnew,\n" * 20)
+
+    assert [variant.visitors for variant in abtest(tmp_path / "test.csv").variants] == [40, 40]
