@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from ...system.memory import memory
 
 # Measured by benchmarks/speed/table_memory.py
@@ -18,10 +20,10 @@ def check_size(size: int, cells: int = 0) -> None:
     """
     needed = max(MOST_TIMES * size, PER_CELL * cells)
     available = memory()
-    if needed > available:
+    if needed > available:  # unpacking stops at the limit, so the file may be larger
         raise ValueError(
-            f"reading it needs about {needed / 1e9:.1f} GB of memory, but {available / 1e9:.1f} GB are available: use "
-            "fewer rows, or only the columns that you need"
+            f"reading it needs about {math.ceil(needed / 1e8) / 10} GB of memory or more, but "
+            f"{math.floor(available / 1e8) / 10} GB are available: use fewer rows, or only the columns that you need"
         )
 
 

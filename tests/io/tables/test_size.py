@@ -70,3 +70,10 @@ def test_out_of_memory_error_is_reported(tmp_path, monkeypatch, error):
 
     with pytest.raises(ValueError, match="ran out of memory"):
         read_table(tmp_path / "visits")
+
+
+def test_need_just_above_the_limit_is_shown_as_larger(monkeypatch):
+    monkeypatch.setattr(size, "memory", lambda: 3.79e9)
+
+    with pytest.raises(ValueError, match=r"3\.8 GB of memory or more, but 3\.7 GB are available"):
+        size.check_size(int(3.795e9 / size.MOST_TIMES))
