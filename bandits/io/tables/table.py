@@ -453,5 +453,6 @@ def _explain_non_numeric(column: pd.Series, what: str) -> str:
         return "has decimal points and decimal commas, or several units: write all its numbers in one way"
     if 0 < len(words) < len(cells) / 2:
         row = int(np.flatnonzero((column == words[0]).to_numpy())[0])
-        return f"is not made of numbers; row {row + 1} is {quote_cell(words[0])}"
+        remedy = ": correct the cell, or leave the column out" if what == "features" else ""
+        return f"is not made of numbers; row {row + 1} is {quote_cell(words[0])}{remedy}"
     return f"is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}"

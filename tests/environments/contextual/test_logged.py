@@ -25,6 +25,9 @@ from bandits.simulation.playing.loop import play
 CLICKS = "age,country,article,p,click\n" + "".join(
     f"{20 + i % 7},{'nl' if i % 3 else 'be'},{'ab'[i % 2]},0.5,{int(i % 5 == 0)}\n" for i in range(400)
 )
+STRAY_AGE = "age,article,p,click\n" + "".join(
+    f"{20 + i % 41 if i < 99 else 'unknown'},{'ab'[i % 2]},0.5,{int(i % 5 == 0)}\n" for i in range(100)
+)
 
 
 @pytest.fixture
@@ -243,6 +246,7 @@ def test_conventional_column_names_are_detected(log):
         (CLICKS.replace(",a,", ",A,", 2), {}, r"arm 'A' was shown in 2 of 400 rows, but they imply 200\."),
         (CLICKS.replace(",b,", ",a,"), {}, "column 'article' holds one arm, 'a'"),
         (CLICKS.replace(",1\n", ",yes\n"), {}, "column 'click' is not made of numbers; rewards are numbers"),
+        (STRAY_AGE, {}, "row 100 is 'unknown': correct the cell, or leave the column out"),
         ("article,p,click\n", {}, "has no rows"),
         (CLICKS, {"features": ["height"]}, "no column 'height'"),
     ],
