@@ -207,6 +207,42 @@ def test_reset_that_erases_no_prior_plays(construct):
     assert player.act(1).tolist() == [0]
 
 
+def build_resetting(before, reset):
+    def construct(self, n_arms, rng):
+        self.rng, self.total = rng, before
+
+    return agent(extend(Forgetting, __init__=construct, reset=reset)).build(Problem(n_arms=3), Streams(0, 1))
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (np.ones(3), np.full(3, 5.0)),
+        ([1.0] * 3, [1 / 3] * 3),
+        (np.full(3, 0.1, dtype=np.float32), np.full(3, 0.1)),
+        ([0.3], [-0.8]),
+        ([10**400] * 3, [10**400] * 3),
+    ],
+    ids=["ones", "list of ones", "rounding", "one number", "large integers"],
+)
+def test_reset_may_replace_a_placeholder_or_repeat_a_constant(before, after):
+    player = build_resetting(before, lambda self: setattr(self, "total", after))
+
+    assert player.act(1).tolist() == [0]
+
+
+@pytest.mark.parametrize(("before", "after"), [(1.0, 0.0), (5.0, 1.0), (1e-9, 0.0), (np.inf, 0.0)])
+def test_reset_that_erases_a_constant_prior_is_refused(before, after):
+    with pytest.raises(BadParameter, match="erases the numbers"):
+        build_resetting(np.full(3, before), lambda self: self.total.fill(after))
+
+
+def test_reset_may_draw_equal_numbers():
+    player = build_resetting([0, 1, 0], lambda self: setattr(self, "total", self.rng.integers(1, size=3)))
+
+    assert player.act(1).tolist() == [0]
+
+
 @pytest.mark.parametrize("first_draw", [lambda rng: rng.random(), lambda rng: random.Random(rng).random()])
 def test_error_of_a_constructor_reaches_the_user(first_draw):
     def construct(self, rng):

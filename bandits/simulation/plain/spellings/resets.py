@@ -8,9 +8,10 @@ import numpy as np
 
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
-from ...checking.used_names import list_class_functions, list_names
+from ...checking.used_names import list_class_functions, list_names, list_reachable_names
 
 _UNINITIALISED = frozenset({"empty", "empty_like"})  # NumPy's functions that leave arbitrary numbers in an array
+_DISCRETE_DRAWS = frozenset({"binomial", "choice", "choices", "integers", "randint", "randrange"})  # these may repeat
 
 
 def reset_keeping_priors(agent: Any) -> None:
@@ -27,17 +28,22 @@ def reset_keeping_priors(agent: Any) -> None:
 
     cls = type(agent)
     for name, numbers in _copy_numbers(agent).items():
-        is_constant = (numbers == numbers.flat[0]).all()
-        is_erased = name in priors and is_constant and not np.array_equal(numbers, priors[name])
-        if is_erased and not _leaves_arrays_empty(cls):
+        if name in priors and _is_erased(priors[name], numbers) and not _sets_arbitrary_numbers(cls):
             raise BadParameter(
                 f"the engine calls reset() after the constructor, and so erases the numbers in {cls.__name__}.{name}. "
                 "To keep these, rename the method; else end the constructor with self.reset()"
             )
 
 
+def _is_erased(before: FloatArray, after: FloatArray) -> bool:
+    """Return whether numbers have become another constant. Ones are a placeholder, unless they become zeros."""
+    constant = after.flat[0]
+    is_placeholder = constant != 0.0 and (before == 1.0).all()
+    return bool((after == constant).all() and not is_placeholder and not np.allclose(before, constant, atol=0.0))
+
+
 def _copy_numbers(holder: object) -> dict[str, FloatArray]:
-    """Return copies of the attributes that are arrays or lists of numbers, unless they are empty."""
+    """Return copies of the attributes that are arrays or lists of several numbers."""
     return {
         name: np.array(value, dtype=np.float64)
         for name, value in getattr(holder, "__dict__", {}).items()
@@ -46,12 +52,13 @@ def _copy_numbers(holder: object) -> dict[str, FloatArray]:
 
 
 def _holds_numbers(value: object) -> bool:
-    if isinstance(value, np.ndarray):
-        return value.size > 0 and value.dtype.kind in "iuf"
-    if not isinstance(value, list) or not value:
-        return False
-    return all(isinstance(entry, int | float | np.integer) for entry in value)
+    if isinstance(value, list) and all(isinstance(entry, int | float | np.integer) for entry in value):
+        value = np.array(value)
+    return isinstance(value, np.ndarray) and value.size > 1 and value.dtype.kind in "iuf"
 
 
-def _leaves_arrays_empty(cls: type) -> bool:
+def _sets_arbitrary_numbers(cls: type) -> bool:
+    """Return whether a class leaves arrays uninitialised, or its ``reset()`` may draw equal numbers by chance."""
+    if _DISCRETE_DRAWS & list_reachable_names(getattr(cls, "reset", None), cls):
+        return True
     return any(_UNINITIALISED & list_names(function.__code__) for function in list_class_functions(cls))
