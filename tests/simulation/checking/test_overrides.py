@@ -293,6 +293,17 @@ def test_index_of_a_sleeping_arm_may_be_nan():
 
 
 @pytest.mark.slow
+def test_formula_for_unplayed_arms_may_be_nan_in_the_first_round():
+    def mine(mean, pulls, t):
+        return mean + np.sqrt(2.0 * np.log(t) / pulls)
+
+    players = [agent(index_policy(unplayed=unplayed)(mine)) for unplayed in (False, True)]
+    first, second = (simulate(COINS, player, horizon=50, replications=4).summary() for player in players)
+
+    assert second["regret"].item() == first["regret"].item()
+
+
+@pytest.mark.slow
 def test_formula_never_sees_zero_pulls_and_is_refused_for_nan():
     invert = numba.njit(lambda pulls: 1.0 / pulls)
 
