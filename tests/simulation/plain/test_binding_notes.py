@@ -197,6 +197,7 @@ def test_saved_policy_of_a_class_that_erases_its_prior_is_built():
         lambda self, n_arms, rng: setattr(self, "total", np.zeros(n_arms)),
         lambda self, n_arms, rng: setattr(self, "total", np.full(n_arms, np.nan)),
         lambda self, n_arms, rng: setattr(self, "total", np.empty(n_arms)),
+        lambda self, n_arms, rng: setattr(self, "total", np.ma.masked_all(n_arms)),
         lambda self, n_arms, rng: setattr(self, "prior", [1.0, 2.0, 3.0]),
         lambda self, n_arms, rng: (Forgetting.__init__(self, n_arms, rng), self.reset())[1],
     ],

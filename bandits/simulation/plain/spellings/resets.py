@@ -10,7 +10,7 @@ from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
 from ...checking.used_names import list_class_functions, list_names, list_reachable_names
 
-_UNINITIALISED = frozenset({"empty", "empty_like"})  # NumPy's functions that leave arbitrary numbers in an array
+_UNINITIALISED = frozenset({"empty", "empty_like", "masked_all"})  # these leave arbitrary numbers in a NumPy array
 _DISCRETE_DRAWS = frozenset({"binomial", "choice", "choices", "integers", "randint", "randrange"})  # these may repeat
 
 
