@@ -377,3 +377,10 @@ def test_plain_classes_can_be_part_of_the_package():
 
     assert lookup("agent", "following").built_in
     assert play("paying", "following")[0]["regret"].tolist() == [2.0] * 3
+
+
+def test_learner_without_a_context_is_told_of_a_multi_agent_environment():
+    learner = extend(Learner, __init__=lambda self, view, *, n_features: None)
+
+    with pytest.raises(BanditsError, match="run it on classification inside multi_agent"):
+        play(TEAM, agent(learner))
