@@ -103,7 +103,7 @@ def clean_columns(
         elif near_duplicates is not None:
             remarks.append(
                 f"column {quote_cell(name)} has {quote_cell(near_duplicates[0])} and {quote_cell(near_duplicates[1])}: "
-                "a rare spelling of a category or a class counts as the usual one"
+                "a category or a class gets its usual spelling, unless both are frequent and differ only in letter case"
             )
 
     marks = {numbers.mark for numbers in numeric.values()} - {None}
