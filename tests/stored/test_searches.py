@@ -68,6 +68,22 @@ def test_unfinished_line_is_no_try_and_a_damaged_line_is_named():
         load("loss_0_2_0")
 
 
+@pytest.mark.parametrize("ending", [b"", b"\r\n,,,,\r\n", b"\r\n,,"])
+def test_table_that_an_editor_has_saved_keeps_its_last_try(ending):
+    table = Path("loss_0_2_0/tries.csv")
+    table.write_bytes(table.read_bytes().rstrip() + ending)
+
+    assert load("loss_0_2_0").to_pandas().value.tolist() == LOSSES
+
+
+@pytest.mark.parametrize("text", ["", "width;kind;value;seconds;error\n", "width,kind,value,seconds,error,note\n"])
+def test_table_with_other_columns_is_refused_with_the_cause(text):
+    Path("loss_0_2_0/tries.csv").write_text(text)
+
+    with pytest.raises(RunFolderError, match="seconds and error, with commas"):
+        load("loss_0_2_0")
+
+
 @pytest.mark.parametrize(("folder", "release"), [("loss_0_2_0", "0.2.0"), ("scales_0_7_0", "0.7.0")])
 def test_search_that_cannot_go_on_names_its_release(bandits, folder, release):
     n_tries = len(load(folder).trials)

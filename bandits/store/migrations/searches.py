@@ -65,12 +65,13 @@ def convert_table_search(declaration_file: bytes, table_file: bytes) -> TableSea
     settings = declaration["settings"]
     names = [name for name, values in settings.items() if not (name == "item" and _TEST_SET.fullmatch(values))]
 
-    complete_lines = table_file[: table_file.rfind(b"\n") + 1].decode("utf-8-sig")
-    header, *rows = filter(None, csv.reader(io.StringIO(complete_lines, newline="")))
+    header, rows = _read_table(table_file)
     metrics = header[len(settings) : -2]
     if isinstance(declaration.get("metric"), str):
         metrics = [declaration["metric"]]
     directions = re.findall(r"\((min|max)\)(?:, |$)", declaration["goal"]) or [declaration["goal"]]
+    if len(header) <= len(settings) + 2 or len(metrics) != len(directions):
+        raise ValueError("the table needs just its settings, metrics, seconds and error, with commas between them")
     goals = dict(zip(metrics, directions, strict=True))
 
     tries = []
@@ -103,6 +104,15 @@ def convert_table_search(declaration_file: bytes, table_file: bytes) -> TableSea
         "tuned": search | _choose_winners(tries, goals, has_items=len(names) < len(settings)),
     }
     return TableSearch(entries, names, goals, tries)
+
+
+def _read_table(table_file: bytes) -> tuple[list[str], list[list[str]]]:
+    """Return the header and the filled rows. A last line without a line break counts if it has all columns."""
+    lines, line_break, last_line = table_file.rpartition(b"\n")
+    text = (lines + line_break).decode("utf-8-sig") + last_line.decode(errors="replace")  # a kill may cut a character
+    header, *rows = [*filter(any, csv.reader(io.StringIO(text, newline="")))] or [[]]
+    is_cut = last_line.strip(b",\r") and rows and len(rows[-1]) < len(header)
+    return header, rows[:-1] if is_cut else rows
 
 
 def _choose_winners(tries: Sequence[TableTry], goals: Mapping[str, str], *, has_items: bool) -> dict[str, Any]:
