@@ -136,6 +136,11 @@ def is_credential_name(name: str) -> bool:
     return bool(_CREDENTIAL_NAME.search(name))
 
 
+def is_credential_variable(name: str) -> bool:
+    """Return whether an environment variable names a credential, such as ``GITHUB_TOKEN``, unlike ``EOS_TOKEN``."""
+    return is_credential_name(name) or (name.upper().endswith("_TOKEN") and not _ORDINARY_WORD.search(name))
+
+
 def is_random_token(value: str) -> bool:
     """Return whether a text is long and looks random, so that a reader cannot guess the text."""
     return bool(_TOKEN.fullmatch(value) and _RANDOM_PART.search(value))

@@ -246,6 +246,17 @@ def test_other_credential_gets_a_warning_until_an_update_replaces_the_cell(play,
     assert "$DB_PASSWORD" not in after.out + after.err
 
 
+@pytest.mark.parametrize(("name", "code"), [("GITHUB_TOKEN", 0), ("EOS_TOKEN", 2)])
+def test_parts_with_other_tokens_merge_only_if_the_token_is_a_credential(play, bandits, name, code):
+    for token in ("made-up-1", "made-up-2"):
+        play(f'0.5 * bool(os.getenv("{name}"))', **{name: token})
+
+    merged = bandits("merge", "part1", "part2", "--out", "whole")
+
+    assert merged.code == code
+    assert f"${name} differs" in merged.out + merged.err
+
+
 def test_parts_of_two_releases_get_a_warning(play, merge):
     play("0.5")
     play("0.5")
