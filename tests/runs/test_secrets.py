@@ -1,8 +1,10 @@
 """A key reaches the user's code in each way that the manual shows, and is in no file and in no output."""
 
+import os
 import zipfile
 from pathlib import Path
 
+import numpy as np
 import pyarrow.parquet as pq
 import pytest
 from snippets import as_a_new_process
@@ -189,4 +191,28 @@ def test_policy_file_has_no_key_and_loads_with_the_key(monkeypatch, tmp_path):
     with pytest.raises(PolicyFileError, match="api_key holds a secret"):
         Policy.load(tmp_path / "policy.npz")
     monkeypatch.setenv("API_KEY", KEY)
+    assert Policy.load(tmp_path / "policy.npz").act().arm == 1
+
+
+def test_policy_with_a_key_in_an_array_is_refused_and_saves_it_in_a_list(monkeypatch, tmp_path):
+    class Router:
+        def __init__(self, n_arms, seed, *, as_array=False):
+            urls = [f"https://example.com/{arm}/{os.environ['API_KEY']}" for arm in range(n_arms)]
+            self.urls = np.array(urls) if as_array else urls
+
+        def select_arm(self):
+            return int(self.urls[1].endswith(KEY))
+
+        def update(self, arm, reward):
+            pass
+
+    register_agent("router")(Router)
+    monkeypatch.setenv("API_KEY", KEY)
+    problem = Problem(n_arms=2, reward_range=(0.0, 1.0))
+
+    with pytest.raises(PolicyFileError, match="keep its texts in a list"):
+        Policy(agent("router", as_array=True), problem).save(tmp_path / "policy.npz")
+    Policy(agent("router"), problem).save(tmp_path / "policy.npz")
+
+    assert find_key(tmp_path) == []
     assert Policy.load(tmp_path / "policy.npz").act().arm == 1

@@ -21,7 +21,7 @@ def mark_state(state: Mapping[str, Any]) -> dict[str, Any]:
     note_secrets({path: value for path, value in state.items() if is_credential_name(path)})
     for path, value in state.items():
         if isinstance(value, np.ndarray) and value.dtype.kind == "U" and has_mark(mark_secrets(value.tolist())):
-            raise PolicyFileError(f"the agent's array '{path}' holds a secret: keep the secret in a plain attribute")
+            raise PolicyFileError(f"the agent's array '{path}' seems to hold a secret: keep its texts in a list")
     return {path: mark_secrets(value) for path, value in state.items()}
 
 
