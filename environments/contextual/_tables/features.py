@@ -53,6 +53,7 @@ Standardise = Literal["all", "non_binary", "none"]
 FEW_CATEGORIES = 20  # up to this many distinct words are categories in a table of any length
 _MIN_ROWS_PER_CATEGORY = 5  # more distinct words are categories if each has this many rows on average
 _SENTENCE_WORDS = 5  # cells with this many words on average are free text
+_PEAK_BYTES = 48  # measured for each entry of the indicators, of which the preparation holds several copies as floats
 
 
 class NoFeatures(BadParameter):
@@ -409,7 +410,7 @@ def _mark_labels(table: Table, name: str, words: Sequence[str], rows: IntArray) 
         sources = [Source(name, "word", label) for label in labels]
         position = {label: i for i, label in enumerate(labels)}
 
-    if (n_bytes := 8 * len(sources) * len(table)) > memory():
+    if (n_bytes := _PEAK_BYTES * len(sources) * len(table)) > memory():
         raise BadParameter(
             f"{table.name}: the {len(sources):,} indicators of column '{name}' need {file_size(n_bytes)}, but "
             f"{file_size(memory())} are available: leave the column out of features, or pass encoder='hashing'"

@@ -9,6 +9,9 @@ from unittest.mock import Mock
 import pandas as pd
 import pytest
 
+from bandits import Streams, environment
+from bandits.environments.contextual._tables import features
+from bandits.errors import BadParameter
 from bandits.io.tables import size
 from bandits.io.tables.files import read_table
 from bandits.io.tables.number_files import read_numbers
@@ -77,3 +80,11 @@ def test_need_just_above_the_limit_is_shown_as_larger(monkeypatch):
 
     with pytest.raises(ValueError, match=r"3\.8 GB of memory or more, but 3\.7 GB are available"):
         size.check_size(int(3.795e9 / size.MOST_TIMES))
+
+
+def test_indicators_are_refused_if_their_copies_do_not_fit(monkeypatch):
+    table = pd.DataFrame({"town": [f"town {k % 100}x" for k in range(1000)], "label": ["a", "b", "b", "a"] * 250})
+    monkeypatch.setattr(features, "memory", lambda: 2 * 8 * 100 * 1000)  # room for two copies
+
+    with pytest.raises(BadParameter, match="100 indicators of column 'town' need"):
+        environment("classification", data=table, label="label").build(Streams(0, 2))
