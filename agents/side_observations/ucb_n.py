@@ -69,9 +69,7 @@ class UCBN(PooledUCB):
 
     def _refuse_noisier_edges(self, graph: FeedbackGraph) -> None:
         """Refuse an edge of the round that is noisier than the scale of the arm that it reveals."""
-        largest = np.zeros(self.n_arms)
-        np.maximum.at(largest, self.side.graph.seen, self.side.graph.sd)
-        if (graph.sd > largest[graph.seen]).any():
+        if (_find_highest_noise(graph) > _find_highest_noise(self.side.graph)).any():
             raise BadParameter(
                 "ucb_n would explore too little, because an edge is noisier in some rounds: pass the highest noise "
                 "level of all graphs as scale="
@@ -90,6 +88,13 @@ def _find_least_precisions(graph: FeedbackGraph) -> FloatArray:
     least = np.full(graph.n_arms, np.inf)
     np.minimum.at(least, graph.seen, compute_precisions(graph.sd))
     return least[graph.seen]
+
+
+def _find_highest_noise(graph: FeedbackGraph) -> FloatArray:
+    """Return the noise level of each arm's noisiest observer, or 0, in each graph of a stack: (``n_graphs``, K)."""
+    highest = np.zeros(graph.n_graphs * graph.n_arms)
+    np.maximum.at(highest, graph._join_disjointly().seen if graph.n_graphs > 1 else graph.seen, graph.sd)
+    return highest.reshape(graph.n_graphs, graph.n_arms)
 
 
 def _is_in_unit_interval(problem: Problem) -> bool:

@@ -243,6 +243,16 @@ def test_ucb_n_asks_for_a_scale_if_an_edge_is_noisier_in_some_rounds():
     assert len(play_actions(where, agent("ucb_n", scale=3))) > 0
 
 
+@pytest.mark.parametrize("batch", [1, 8])
+def test_ucb_n_compares_noise_levels_within_each_replication(batch):
+    graphs = {"graphs": ["random"] * 2, "density": 0.3, "sigma": [0.5, 2], "draw": "each"}
+    where = environment("gaussian_side_observations", n_arms=4, **graphs)
+    (cell,) = Experiment(name="x", environments=[where], agents=["ucb_n"], horizon=4, replications=8, seed=2).cells()
+
+    with pytest.raises(PlayError, match="as scale="):
+        SimulationJob(cell, batch=batch).rows(0, 8)
+
+
 @pytest.mark.parametrize("base", [Exp3SET, UCBN])
 def test_subclass_with_its_own_update_must_declare_that_it_follows_the_graph(base):
     class Own(base):
