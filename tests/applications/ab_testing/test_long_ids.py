@@ -73,7 +73,9 @@ def test_long_ids_beside_gaps_stay_distinct(store, form, name_user):
 def test_ids_that_pandas_has_rounded_are_read_again_as_texts(store):
     file = store(make_table(lambda user: FIRST + user), "csv")
 
-    with pytest.raises(BadParameter, match=r"may count as one.*read_csv\(file, dtype=\{'user_id': str\}\)"):
+    with pytest.raises(
+        BadParameter, match=r"may count as one.*read_csv\(file, dtype=\{'user_id': str\}\)\. If each row"
+    ):
         abtest(pd.read_csv(file))
 
     assert count_visitors(pd.read_csv(file, dtype={"user_id": str})) == [51, 51]
