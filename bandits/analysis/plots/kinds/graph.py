@@ -92,7 +92,9 @@ def draw_graph(
             missing[environment] = _NO_ALLOCATION
             continue
         if (graph := _rebuild_feedback_graph(first)) is None:
-            missing[environment] = "it has no feedback graph, or is not registered here"
+            missing[environment] = (
+                "it has no feedback graph, is not registered here, or has parameters that are refused"
+            )
             continue
 
         best = np.isnan(first.bound.allocation)
@@ -136,7 +138,7 @@ def _rebuild_feedback_graph(cell: CellInfo) -> FeedbackGraph | None:
     """Rebuild a cell's environment from the stored parameters, and return the feedback graph."""
     try:
         environment = Spec("environment", cell.environment_name, cell.environment_parameters).build(Streams(0, 2))
-    except BanditsError:  # a plug-in or data file is missing
+    except BanditsError:  # a plug-in or data file is missing, or the stored parameters are refused
         return None
     graph: FeedbackGraph | None = environment.problem.feedback_graph
     return graph
