@@ -370,3 +370,10 @@ def test_highs_failure_falls_back_to_rational_arithmetic(monkeypatch):
         assert bound.allocation == pytest.approx(allocation, abs=1e-7)
         check_certificate(np.array(means), sigma)
         assert bound.solver == "rational"
+
+
+def test_adjacency_matrix_as_sigma_is_refused():
+    with pytest.raises(ValueError, match="like an adjacency matrix"):
+        lower_bound([1.0, 0.5], np.eye(2))
+
+    assert lower_bound([1.0, 0.5], np.where(np.eye(2), 1.0, np.inf)).value == pytest.approx(4.0)
