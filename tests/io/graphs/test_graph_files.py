@@ -260,7 +260,7 @@ def test_gexf_is_read_in_every_namespace(attributes):
 def test_nodes_that_differ_by_leading_zeros_need_a_name_or_a_size_that_decides():
     content = "source,target\n0,1\n1,00\n"
 
-    with pytest.raises(ValueError, match="'0' and '00', which may be one node or two"):
+    with pytest.raises(ValueError, match=r"'0' and '00', which may be one node or two.* an unused number"):
         read_content(content)
     assert format_graph(read_content(content, Nodes("graph", "arm", 100, n=2))) == "0 1: 0-1"
     assert format_graph(read_content(content, names=["0", "00", "1"])) == "0 00 1: 0-1 00-1"
