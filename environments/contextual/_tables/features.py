@@ -413,7 +413,8 @@ def _mark_labels(table: Table, name: str, words: Sequence[str], rows: IntArray) 
     if (n_bytes := _PEAK_BYTES * len(sources) * len(table)) > memory():
         raise BadParameter(
             f"{table.name}: the {len(sources):,} indicators of column '{name}' need {file_size(n_bytes)}, but "
-            f"{file_size(memory())} are available: leave the column out of features, or pass encoder='hashing'"
+            f"{file_size(memory())} are available: leave the column out of features, or pass encoder='hashing' "
+            "and play only agents for sparse contexts, such as hashed_ucb"
         )
     indicators = np.zeros((len(sources), len(table)), dtype=np.bool_)
     indicators[[position[word] for word in words], rows] = True
