@@ -86,5 +86,5 @@ def test_indicators_are_refused_if_their_copies_do_not_fit(monkeypatch):
     table = pd.DataFrame({"town": [f"town {k % 100}x" for k in range(1000)], "label": ["a", "b", "b", "a"] * 250})
     monkeypatch.setattr(features, "memory", lambda: 2 * 8 * 100 * 1000)  # room for two copies
 
-    with pytest.raises(BadParameter, match="100 indicators of column 'town' need"):
+    with pytest.raises(BadParameter, match=r"100 indicators of column 'town' need .* such as hashed_ucb"):
         environment("classification", data=table, label="label").build(Streams(0, 2))
