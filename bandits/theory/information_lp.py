@@ -97,7 +97,7 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike | FeedbackGraph, kind: Kind =
         kind: "lp" for the linear program, "graves_lai" for the exact constant.
 
     Raises:
-        ValueError: A shape or an entry is wrong, or sigma looks like an adjacency matrix.
+        ValueError: A shape or an entry is wrong.
     """
     _check_kind(kind)
     means, sigma = align({"means": means, "sigma": sigma}, {"means": "arm", "sigma": "arm arm"}).values.values()
@@ -108,7 +108,6 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike | FeedbackGraph, kind: Kind =
             raise ValueError(
                 f"sigma has shape {sd.shape}, expected ({mean.size}, {mean.size}): there are {mean.size} means"
             )
-        refuse_adjacency_matrix(sd)
         sigma = FeedbackGraph.of_matrix(sd)
     return graph_bound(mean, [sigma], kind)
 

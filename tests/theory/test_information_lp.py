@@ -372,8 +372,7 @@ def test_highs_failure_falls_back_to_rational_arithmetic(monkeypatch):
         assert bound.solver == "rational"
 
 
-def test_adjacency_matrix_as_sigma_is_refused():
-    with pytest.raises(ValueError, match="like an adjacency matrix"):
-        lower_bound([1.0, 0.5], np.eye(2))
-
-    assert lower_bound([1.0, 0.5], np.where(np.eye(2), 1.0, np.inf)).value == pytest.approx(4.0)
+@pytest.mark.parametrize("sigma", [[[1.0, 0.0, 1.0]] * 3, [[1.0, 0.0], [1.0, 1.0]]], ids=["exact arm", "submatrix"])
+def test_zeros_without_an_infinite_entry_are_exact_observations(sigma):
+    """Agents pass such matrices during play: the best arm observes every arm, so exploration is free."""
+    assert lower_bound([1.0, 0.5, 0.2][: len(sigma)], sigma).value == 0.0
