@@ -238,7 +238,7 @@ def test_agent_that_needs_a_fixed_graph_says_so(name):
 def test_ucb_n_asks_for_a_scale_if_an_edge_is_noisier_in_some_rounds():
     where = environment("gaussian_side_observations", means=MEANS, graphs=["random"] * 3, density=0.9, sigma=[0.5, 3])
 
-    with pytest.raises((BadParameter, PlayError), match="highest noise level of all graphs as scale="):
+    with pytest.raises(PlayError, match="highest noise level of all graphs as scale="):
         play_actions(where, "ucb_n")
     assert len(play_actions(where, agent("ucb_n", scale=3))) > 0
 

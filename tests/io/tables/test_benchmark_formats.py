@@ -65,7 +65,8 @@ def test_nominal_numbers_are_categories(save_file):
 def test_word_among_few_numbers_gets_the_remedy_for_categories():
     table = pd.DataFrame({"children": ["1", "2", "3", "more"], "class": list("abab")})
 
-    with pytest.raises(BadParameter, match=r"row 4 is 'more': .*\. If it holds categories, name it in categories"):
+    remedies = r"correct the cell, or leave the column out\. If it holds categories, name it in categories"
+    with pytest.raises(BadParameter, match=f"row 4 is 'more': {remedies}"):
         build_environment("classification", data=table, label="class")
 
 
