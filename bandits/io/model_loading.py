@@ -13,6 +13,9 @@ from contextlib import contextmanager
 
 from ..system.scopes import set_environment
 
+# Kernels on the hub are code that transformers would fetch and run, by default or where a folder names them.
+NO_HUB_KERNELS = {"attn_implementation": None, "use_kernels": False, "kernel_config": None}
+
 # Every `torch.load` reads these variables. The first overrules the call's arguments, and setting both is an error.
 _FORCE_WEIGHTS_ONLY = "TORCH_FORCE_WEIGHTS_ONLY_LOAD"
 _FORCE_NO_WEIGHTS_ONLY = "TORCH_FORCE_NO_WEIGHTS_ONLY_LOAD"

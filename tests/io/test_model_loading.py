@@ -58,6 +58,21 @@ def test_encoder_cannot_name_a_kernel_of_the_hub(tmp_path):
     assert encoders.load(folder)(["my parcel"]).shape == (1, 8)
 
 
+@pytest.mark.parametrize("settings", [{}, {"attn_implementation": "someone/kernel"}])
+def test_model_of_a_study_takes_no_kernel_from_the_hub(tmp_path, settings):
+    transformers = pytest.importorskip("transformers")
+    from bandits.neural.pipelines.folder import from_transformers
+
+    config = transformers.GPT2Config(vocab_size=8, n_embd=8, n_layer=1, n_head=1)
+    transformers.GPT2Model(config).save_pretrained(tmp_path)
+    update_json(tmp_path / "config.json", **settings)
+
+    model = from_transformers("AutoModel", tmp_path)
+
+    assert not model.train().use_kernels
+    assert model.config._attn_implementation == "sdpa"
+
+
 @pytest.mark.slow
 def test_scheduler_cannot_be_a_pipeline(tmp_path):
     pytest.importorskip("diffusers")

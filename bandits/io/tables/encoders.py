@@ -25,7 +25,7 @@ from numpy.typing import ArrayLike, NDArray
 from ...errors import BadParameter, in_one_line
 from ...errors.doubts import add_doubt
 from ...text.installing import import_optional
-from ..model_loading import weights_only
+from ..model_loading import NO_HUB_KERNELS, weights_only
 from .hashing import HASHING, hash_texts
 
 Encode = Callable[[Sequence[str]], NDArray[Any]]
@@ -40,8 +40,6 @@ _ROUNDING_SCALE = 2.0**16
 _NO_LIMIT = 10**9  # tokens; a model that reads any text gives infinity or a huge number as its limit
 _FUNCTION_PREFIX = "function "
 _MODULE_CONFIGS = {"Transformer": "sentence_bert_config.json", "Pooling": "config.json", "Dense": "config.json"}
-# These overrule the folder's settings, which could name kernels on the hub: code that transformers would fetch and run.
-_NO_HUB_KERNELS = {"attn_implementation": None, "use_kernels": False, "kernel_config": None}
 _functions: dict[str, Encode] = {}
 
 
@@ -141,7 +139,7 @@ def _load_model(name: str, fingerprint: str | None) -> Encode:
     logging = import_optional("transformers", "text").logging
     source = str(folder) if folder.is_dir() else name
     build = partial(
-        library.SentenceTransformer, source, device="cpu", trust_remote_code=False, model_kwargs=dict(_NO_HUB_KERNELS)
+        library.SentenceTransformer, source, device="cpu", trust_remote_code=False, model_kwargs=dict(NO_HUB_KERNELS)
     )
 
     had_progress_bars = logging.is_progress_bar_enabled()

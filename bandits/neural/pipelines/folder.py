@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import in_one_line
-from ...io.model_loading import weights_only
+from ...io.model_loading import NO_HUB_KERNELS, weights_only
 from ...system.shell import shell_quote
 from ..errors import AdapterError, WeightsNotFound
 
@@ -158,7 +158,7 @@ def from_transformers(kind: str, folder: str | Path, *, unused: Collection[str] 
 
     load = getattr(transformers, kind).from_pretrained
     if is_model := kind.startswith("AutoModel") or _is_model_class(kind):
-        options["output_loading_info"] = True
+        options |= NO_HUB_KERNELS | {"output_loading_info": True}
     try:
         with weights_only():
             loaded = load(str(folder), local_files_only=True, trust_remote_code=False, **options)
