@@ -208,7 +208,7 @@ def test_field_that_is_always_empty_keeps_its_record(tmp_path):
     assert row.get("offer") == {"code": None}
 
 
-def test_record_has_the_numbers_that_only_arrow_reads(tmp_path):
+def test_record_has_the_numbers_that_python_spells_otherwise(tmp_path):
     path = write_log(
         [event | {"visit": {"gap": i + 0.5, "note": 'a "Inf"'}} for i, event in enumerate(EVENTS)], "jsonl", tmp_path
     )

@@ -15,9 +15,10 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-# Arrow also reads Inf and -NaN, unlike Python. The first branch skips the texts.
-_ARROW_NUMBER = re.compile(rb'"(?:[^"\\]|\\.)*"|Inf\b|-NaN')
+# Some programs write Inf and -NaN, which Python does not read. The first branch skips the texts.
+_OTHER_NUMBER = re.compile(rb'"(?:[^"\\]|\\.)*"|Inf\b|-NaN')
 _PYTHON_NUMBERS = {b"Inf": b"Infinity", b"-NaN": b"NaN"}
+_VALUE_START = re.compile(r"[^\s\ufeff]")
 
 
 class _SeveralValues(BadParameter):
@@ -36,18 +37,15 @@ def read_json_table(content: bytes, *, verbatim: bool = False, whole: bool = Fal
     from pyarrow import ArrowInvalid
 
     options = {"parse_int": str, "parse_float": str} if verbatim else {}
-    if (whole or verbatim) and re.search(rb"Inf\b|-NaN", content):
-        content = _ARROW_NUMBER.sub(lambda match: _PYTHON_NUMBERS.get(match[0], match[0]), content)
+    if re.search(rb"Inf\b", content) or b"-NaN" in content:
+        content = _OTHER_NUMBER.sub(lambda match: _PYTHON_NUMBERS.get(match[0], match[0]), content)
     try:
         data = _parse_json(content, 1, options)
     except _SeveralValues:
-        if whole or verbatim:  # a second reading, so the text is valid
-            data = [*_parse_json_records(content.decode(errors="replace"), options)]
-        else:
-            with suppress(ArrowInvalid):  # a column mixes words and numbers
+        if not (whole or verbatim):
+            with suppress(ArrowInvalid):  # such as NaN, a line with null, or a column that mixes words and numbers
                 return _read_json_lines(content), []
-            lines = enumerate(content.splitlines(), start=1)
-            data = [_parse_json(line, number, options) for number, line in lines if line.strip()]
+        data = [*_parse_json_records(content.decode(errors="replace"), options)]
 
     remarks = []
     if isinstance(data, dict):  # the table may be one entry beside metadata
@@ -75,19 +73,25 @@ def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
         error_type = _SeveralValues if error.msg == "Extra data" else ValueError
         position = f"line {first_line + error.lineno - 1}, column {error.colno}"
         raise error_type(f"{position} is no JSON ({error.msg}): correct it, or check that the file is whole") from None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise ValueError(
             "its JSON has thousands of digits in a number, or of lists in each other: remove them"
         ) from None
 
 
-def _parse_json_records(text: str, options: dict[str, Any]) -> Iterator[dict[str, Any]]:
-    """Yield the objects of a valid text. Arrow also reads objects that share a line, or span several lines."""
+def _parse_json_records(text: str, options: dict[str, Any]) -> Iterator[Any]:
+    """Yield the values of a text, which may share a line or span several lines. A null is an empty record."""
     decoder = json.JSONDecoder(**options)
     end = 0
-    while start := re.compile(r"\{|null").search(text, end):
-        record, end = decoder.raw_decode(text, start.start())
-        yield record or {}
+    while first := _VALUE_START.search(text, end):
+        start = first.start()
+        try:
+            record, end = decoder.raw_decode(text, start)
+        except ValueError, RecursionError:  # the decoder may have gone on to the next line, so name this one
+            line = text[text.rfind("\n", 0, start) + 1 :].partition("\n")[0]
+            _parse_json(line.encode(), text.count("\n", 0, start) + 1, options)
+            raise
+        yield {} if record is None else record
 
 
 def _read_json_lines(content: bytes) -> pd.DataFrame:
