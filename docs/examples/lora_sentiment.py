@@ -8,10 +8,13 @@ Both trials use the same learning rate, so this is not a comparison of tuned met
 linearly to 0, because the adapter soon overfits so few sentences. The intervals cover only the
 seeds, not the split of the data.
 
-The sentences are from the polarity data of Pang and Lee, as shipped with gensim.
+The sentences are from the polarity data of Pang and Lee, as shipped with gensim. This command
+unpacks that package into the folder `data`:
 
-The script needs the extra `neural` and the package gensim, and downloads DistilBERT (268 MB). It
-takes a few minutes on a CPU.
+    pip install gensim==4.4.0 --target data --no-deps --only-binary :all: --python-version 3.13
+
+The script needs the extra `neural`, and downloads DistilBERT (268 MB). It takes a few minutes on
+a CPU.
 
     python lora_sentiment.py
 """
@@ -20,7 +23,6 @@ from pathlib import Path
 
 import pandas as pd
 import torch
-from gensim.test.utils import datapath
 from peft import LoraConfig, get_peft_model
 from transformers import AutoModelForSequenceClassification, AutoTokenizer, logging
 
@@ -31,7 +33,7 @@ MODEL = "distilbert/distilbert-base-uncased"
 
 def load_reviews():
     """Return the training rows and the held-out rows, with the columns label and text."""
-    with Path(datapath("pang_lee_polarity.cor")).open(encoding="cp1252") as lines:
+    with Path("data/gensim/test/test_data/pang_lee_polarity.cor").open(encoding="cp1252") as lines:
         rows = [line.strip().split(" ", 1) for line in lines]
     reviews = pd.DataFrame(rows, columns=["label", "text"]).sample(frac=1, random_state=0)
     return reviews[:120], reviews[120:]

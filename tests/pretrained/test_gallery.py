@@ -7,6 +7,7 @@ import subprocess
 import sys
 
 import example_calls
+import lora_page
 import make_gallery
 import pytest
 
@@ -25,9 +26,9 @@ def test_diffusion_script_prints_the_numbers_of_the_gallery(fetch, tmp_path):
 
 
 def test_lora_script_learns_sentiment_in_one_replication(fetch, tmp_path):
-    pytest.importorskip("gensim")
     fetch("distilbert/distilbert-base-uncased")
     code = (make_gallery.EXAMPLES / "lora_sentiment.py").read_text()
+    lora_page.download_sentences(code, tmp_path)
     (tmp_path / "short.py").write_text(re.sub(r"replications=\d+", "replications=1", code))
 
     printed = subprocess.check_output([sys.executable, "short.py"], cwd=tmp_path, text=True)

@@ -16,6 +16,7 @@ MODEL = "distilbert/distilbert-base-uncased"
 def test_guide_search_finds_an_adapter_that_classifies_sentiment(bandits, fetch):
     fetch(MODEL)
 
+    lora_page.download_sentences(lora_page.PAGE.read_text(), Path.cwd())
     result = lora_page.tuned(bandits, "--model", MODEL, "--workers", 2)
 
     best, *others = result["trials"]

@@ -118,6 +118,7 @@ def test_lora_search_example_saves_adapter_that_peft_loads(bandits, monkeypatch)
     config = DistilBertConfig(vocab_size=len(words), dim=8, hidden_dim=8, n_layers=1, n_heads=1)
     DistilBertModel(config).save_pretrained("tiny")
     monkeypatch.setattr("bandits.plugins.user_code.UserCode.travels", False)  # so it runs in this process
+    lora_page.invent_sentences()
 
     search = lora_page.tuned(bandits, "--model", "tiny", "--budget", 3, "--backend", "serial")
 
