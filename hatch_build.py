@@ -24,7 +24,7 @@ pip install {name}
 bandits run tour --report    # plays the three core settings, prints their tables and writes a report
 ```
 
-You need Python 3.11 or newer.
+You need Python 3.14 or newer.
 
 """
 SECTION = re.compile(r"^## Install and run\n.*?(?=^## )", flags=re.M | re.S)

@@ -27,7 +27,7 @@ TESTS_OF_LOWEST_VERSIONS = [
     "tests/numerics/test_capture.py",
     "tests/analysis/plots/test_plot_files.py::test_same_log_gives_the_same_bytes",
 ]
-UV_MINOR = 14  # the newest Python with Ray, and the first for which the Numba of Intel Macs has no wheels
+UV_MINOR = 14  # the newest Python with Ray
 
 
 def main(arguments: list[str]) -> int:

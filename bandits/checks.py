@@ -10,14 +10,12 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from numbers import Integral, Real
-from typing import TypeVar, cast
+from typing import cast
 
 import numpy as np
 
 from .errors import BadParameter, did_you_mean
 from .numerics.arrays import FloatArray
-
-T = TypeVar("T")
 
 FLOAT32_MAX = 3.4e38  # for numbers used with tensors: a larger number is infinite in single precision
 HUGE = 1e6  # limit of weights and noise for data of size 1: the squares of larger values exceed single precision
@@ -26,14 +24,14 @@ _INT32_MAX = 2**31 - 1
 # --- real numbers
 
 
-def real(name: str, value: T, *, most: float = math.inf) -> T:
+def real[T](name: str, value: T, *, most: float = math.inf) -> T:
     """Check that a value is a finite number whose absolute value is at most ``most``."""
     if not abs(_as_float(value)) <= most:
         raise _make_error(name, "be a finite number", value)
     return value
 
 
-def positive(name: str, value: T, why: str = "", *, most: float = math.inf, optional: bool = False) -> T:
+def positive[T](name: str, value: T, why: str = "", *, most: float = math.inf, optional: bool = False) -> T:
     """Check that a value is a finite number above 0."""
     if optional and value is None:
         return value
@@ -42,7 +40,7 @@ def positive(name: str, value: T, why: str = "", *, most: float = math.inf, opti
     return _check_at_most(name, value, most)
 
 
-def at_least(
+def at_least[T](
     name: str, value: T | None, least: float, why: str = "", *, most: float = math.inf, optional: bool = False
 ) -> T:
     """Check that a value is a finite number of at least ``least``."""
@@ -54,7 +52,7 @@ def at_least(
     return _check_at_most(name, cast(T, value), most)
 
 
-def within(name: str, value: T, interval: str, why: str = "", *, optional: bool = False) -> T:
+def within[T](name: str, value: T, interval: str, why: str = "", *, optional: bool = False) -> T:
     """Check that a number lies in an interval such as "(0, 1]", which includes 1 and excludes 0."""
     if optional and value is None:
         return value
@@ -169,7 +167,7 @@ def _as_float(value: object) -> float:
     return number if math.isfinite(number) else math.nan
 
 
-def _check_at_most(name: str, value: T, most: float) -> T:
+def _check_at_most[T](name: str, value: T, most: float) -> T:
     if _as_float(value) > most:
         raise _make_error(name, f"be at most {most:g}", value, "a larger value overflows float32")
     return value

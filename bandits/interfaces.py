@@ -18,7 +18,7 @@ import inspect
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, lru_cache, partial
-from typing import Any, Protocol, TypeGuard, TypeVar
+from typing import Any, Protocol, TypeGuard
 
 from .errors import BadParameter
 from .fast_paths import is_built_in
@@ -67,12 +67,11 @@ __all__ = [
     "SupportsWatch",
 ]
 
-P = TypeVar("P")
 
 _NON_ROUND_NAMES = ("arm", "arms", "action", "actions", "reward", "rewards", "message")  # cannot mean the round t
 
 
-def supports(holder: object, interface: Callable[..., P]) -> TypeGuard[P]:
+def supports[P](holder: object, interface: Callable[..., P]) -> TypeGuard[P]:
     """Return whether an agent or environment, or its class, has the methods of one of the protocols below.
 
     This is how the engine finds optional methods, so the type checker verifies every call of such a method. Unlike with

@@ -259,7 +259,7 @@ def _read_array(
     """Return a read-only array of finite numbers or ``infinity``. In ``shapes``, -1 stands for any length."""
     try:
         array = np.array(value, dtype=np.float64, order="C")
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise BadParameter(f"{name} must have {expected}, got {value!r:.80}") from None
 
     candidates = [np.array(shape) for shape in shapes if len(shape) == array.ndim]

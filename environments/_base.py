@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from functools import wraps
 from pathlib import Path
-from typing import Any, ClassVar, ParamSpec
+from typing import Any, ClassVar
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -16,8 +16,6 @@ from bandits.io.tables.frames import is_frame
 from bandits.protocol import Bound, FloatArray
 from bandits.simulation.declaring.classes import read_parameters
 from bandits.simulation.declaring.spec.construction import given_names
-
-P = ParamSpec("P")
 
 
 class BaseEnvironment:
@@ -56,7 +54,7 @@ def infer_gaussian_rewards(cls: type, parameters: Mapping[str, Any]) -> dict[str
     return dict(parameters)
 
 
-def defaults_to_gaussian(constructor: Callable[P, None]) -> Callable[P, None]:
+def defaults_to_gaussian[**P](constructor: Callable[P, None]) -> Callable[P, None]:
     """Give a constructor the default of `infer_gaussian_rewards`, for a subclass that calls it with only ``sd``."""
 
     @wraps(constructor)

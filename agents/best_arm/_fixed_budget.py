@@ -63,7 +63,8 @@ class FixedBudget(Identifier):
     def posterior_means(self) -> FloatArray:
         """Return the posterior mean of each arm, (K, B); the lowest number for a Gaussian arm without a reward."""
         if self._noise_sd is None:
-            return (self.reward_sum + 1.0) / (self.pulls + 2.0)
+            means: FloatArray = (self.reward_sum + 1.0) / (self.pulls + 2.0)
+            return means
         return np.where(self.pulls > 0, self.mean, -HUGE)
 
     def largest(self, scores: FloatArray) -> IntArray:

@@ -11,7 +11,7 @@ import copy
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from functools import cached_property, lru_cache, partial
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -26,8 +26,6 @@ from ._regression.bulk_kernels import TILE, add_rows, write_draws, write_squares
 from ._regression.packed import solve_lower
 from ._regression.ridge import Posterior, Ridge
 from ._regression.standardised import FeatureScales
-
-T = TypeVar("T")
 
 FIRST_LANE = np.zeros(1, dtype=np.int64)  # the lanes that learn
 
@@ -108,7 +106,7 @@ class BulkPolicy(ScorePolicy, ABC):
         return changed
 
 
-def _copy_to_all_lanes(original: T, streams: Streams) -> T:
+def _copy_to_all_lanes[T](original: T, streams: Streams) -> T:
     """Copy an agent, or a part of an agent, and repeat the first lane in all lanes."""
     clone = copy.copy(original)
     for name, value in vars(original).items():

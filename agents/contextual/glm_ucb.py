@@ -83,7 +83,8 @@ class GLMUCB(LogisticPolicy):
 
     def compute_radius(self) -> FloatArray:
         root = np.sqrt(self.models.log_det - 2.0 * log(self.delta))
-        return root / (4.0 * self._least_slope) + self.parameter_norm * math.sqrt(self.models.ridge)
+        radius: FloatArray = root / (4.0 * self._least_slope) + self.parameter_norm * math.sqrt(self.models.ridge)
+        return radius
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         """Store the observation, add it to V, and refit the played model."""

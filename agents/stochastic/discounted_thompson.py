@@ -93,7 +93,8 @@ class DiscountedThompson(ScorePolicy, CapturedKernels):
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the posterior means, (K, B)."""
-        return (self.a + self.reward_sum) / (self.a + self.b + self.pulls)
+        means: FloatArray = (self.a + self.reward_sum) / (self.a + self.b + self.pulls)
+        return means
 
 
 @kernel

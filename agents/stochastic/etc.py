@@ -108,7 +108,7 @@ def _choose(committed: IntArray, pulls: FloatArray, m: int, t: int, action: IntA
     for b in range(action.size):
         if committed[b] < 0:
             action[b] = arm_in_turn
-            can_commit |= t > m * len(pulls) and pulls[:, b].min() >= m  # rewards may be late or missing
+            can_commit |= t > m * len(pulls) and bool(pulls[:, b].min() >= m)  # rewards may be late or missing
     return can_commit
 
 

@@ -13,14 +13,14 @@ from ..scheduler.settings import Settings
 from ..text.tables import print_table
 
 _PACKAGES = ("numpy", "scipy", "numba", "cvxpy", "ray", "pandas", "pyarrow", "matplotlib", "typer", "rich")
-_OPTIONAL = {"ray": "--backend ray needs it: pip install ray (there is none for Intel Macs or Python 3.15)"}
+_OPTIONAL = {"ray": "--backend ray needs it: pip install ray (there is none for Python 3.15)"}
 if sys.version_info >= (3, 15):  # cvxpy's solver OSQP has no wheels there
     _OPTIONAL["cvxpy"] = "constrained diffusion sampling needs it: pip install cvxpy"
 
 
 def run_checks() -> list[dict[str, Any]]:
     """Run all checks, and return a record for each: name, found, ok, required, remedy (empty if all is well)."""
-    records = [_check_python()]
+    records = [make_record("Python", platform.python_version(), ok=True)]
     for name in _PACKAGES:
         remedy = _OPTIONAL.get(name, f"pip install {name}")
         records.append(check_package(name, remedy, required=name not in _OPTIONAL))
@@ -30,10 +30,6 @@ def run_checks() -> list[dict[str, Any]]:
 def make_record(name: str, found: str, ok: bool, remedy: str = "", *, required: bool = True) -> dict[str, Any]:
     """Return the record of one check; ``found`` describes what was detected, such as a version."""
     return {"name": name, "found": found, "ok": ok, "required": required, "remedy": "" if ok else remedy}
-
-
-def _check_python() -> dict[str, Any]:
-    return make_record("Python", platform.python_version(), sys.version_info >= (3, 11), "install Python 3.11 or newer")
 
 
 def check_package(name: str, remedy: str, *, required: bool = True) -> dict[str, Any]:

@@ -67,7 +67,7 @@ def _query_nvidia_smi() -> str:
     query = [tool, "--query-gpu=name,memory.total", "--format=csv,noheader"]
     try:
         output = subprocess.run(query, capture_output=True, text=True, timeout=20, check=False).stdout
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return "; ".join(output.split("\n")).strip("; ")
 

@@ -82,7 +82,7 @@ def _encode_parquet(table: pd.DataFrame) -> bytes:
     for name, column in table.items():
         try:
             pa.array(column, from_pandas=True)
-        except (pa.ArrowException, OverflowError):
+        except pa.ArrowException, OverflowError:
             table[name] = column.map(as_text, na_action="ignore")
     return bytes(table.to_parquet(index=False))
 

@@ -12,13 +12,10 @@ import traceback
 from collections.abc import Callable
 from functools import wraps
 from types import FrameType, FunctionType, TracebackType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ..system.secret_filter import hide_secrets
 from . import BanditsError, PlayError, UsageError, get_package, is_library, list_user_frames
-
-F = TypeVar("F", bound=Callable[..., Any])
-C = TypeVar("C", bound=type)
 
 _HIDDEN_PACKAGES = ("bandits", "contextlib", "functools", "importlib")  # the engine, and packages that it calls through
 _HINT = "hidden frames; the environment variable BANDITS_TRACEBACK=1 shows them"
@@ -28,7 +25,7 @@ class WorkerTraceback(Exception):
     """The text of a traceback from a worker process. It is the cause of the error that the driver raises."""
 
 
-def trim_errors(function: F) -> F:
+def trim_errors[F: Callable[..., Any]](function: F) -> F:
     """Decorate a public function, so that its errors pass through `trim_traceback`."""
 
     @wraps(function)
@@ -48,7 +45,7 @@ def strip_trimming(function: Any) -> Any:
     return getattr(function, "__wrapped__", function) if is_from_here else function
 
 
-def trim_method_errors(cls: C) -> C:
+def trim_method_errors[C: type](cls: C) -> C:
     """Apply `trim_errors` to the constructor and the public methods of a class.
 
     A method that serves a single request calls `trim_traceback` itself, and so has no wrapper to slow it down.

@@ -201,4 +201,5 @@ def _find_weights(judge: str) -> Path:
 def to_rgb_bytes(images: ArrayLike) -> Images:
     """Convert images (n, C, H, W) in [-1, 1] to 8-bit RGB, which the networks expect."""
     levels = np.clip(np.rint((np.asarray(images) + 1) * 127.5), 0, 255).astype(np.uint8)
-    return levels.repeat(3 // levels.shape[1], axis=1)
+    rgb: Images = levels.repeat(3 // levels.shape[1], axis=1)
+    return rgb

@@ -9,14 +9,12 @@ import sys
 import threading
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.random.mtrand import get_bit_generator, set_bit_generator
 
 from .python_generator import State, make_state, read_state, write_state
-
-T = TypeVar("T")
 
 GENERATORS_LOCK = threading.RLock()
 
@@ -119,7 +117,7 @@ class GeneratorSwitch:
         for generators, seed in zip(self._generators, seeds, strict=False):
             generators.seed(seed)
 
-    def collect(self, lanes: Iterable[int], calls: Iterator[T]) -> list[T]:
+    def collect[T](self, lanes: Iterable[int], calls: Iterator[T]) -> list[T]:
         """Take one result from a lazy iterator for each lane, while the lane's generators are in force.
 
         The caller's generators are put back afterwards, also after an error or Ctrl-C.

@@ -1,4 +1,4 @@
-"""A sum of floats that has the same bits in every Python."""
+"""A sum of floats that has the bits of a plain loop."""
 
 from collections.abc import Iterable
 from functools import reduce
@@ -6,5 +6,5 @@ from operator import add
 
 
 def sum_in_order(values: Iterable[float]) -> float:
-    """Add floats from left to right. The built-in ``sum`` compensates for rounding, but only from Python 3.12 on."""
+    """Add floats from left to right. The built-in ``sum`` compensates for rounding, and so gives other bits."""
     return reduce(add, values, 0.0)

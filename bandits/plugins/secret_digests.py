@@ -10,7 +10,7 @@ import hashlib
 import hmac
 import os
 import secrets
-from typing import Any, TypeVar
+from typing import Any
 
 from ..system.secret_filter import (
     MARK,
@@ -24,15 +24,13 @@ from ..system.secret_filter import (
 )
 from .trust import derive_key
 
-T = TypeVar("T")
-
 _MARK_DIGITS = 8
 _TEMPORARY_KEY = secrets.token_bytes(32)  # where no key can be stored
 
 _driver_key: bytes | None = None  # on a cluster's node
 
 
-def mark_secrets(parameters: T) -> T:
+def mark_secrets[T](parameters: T) -> T:
     """Return plain data with a mark such as ``<secret 3f9a1c2b>`` in place of each secret.
 
     Different secrets get different marks, so they give different labels and cell keys.

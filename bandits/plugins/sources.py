@@ -248,7 +248,7 @@ def _find_module_files(name: str, importer_folder: Path | None, importer: Path) 
     """
     try:
         spec = importlib.util.find_spec(name)
-    except (ImportError, ValueError, AttributeError):
+    except ImportError, ValueError, AttributeError:
         spec = None
     if spec is None:
         return

@@ -92,7 +92,7 @@ def sign_plugin(path: str) -> str | None:
     try:
         message = f"{Path(path).stat().st_uid} {path}".encode(errors="surrogateescape")
         return hmac.digest(_load_key(), message, "sha256").hex()
-    except (OSError, RuntimeError):  # a home that is missing or cannot be written: plug-ins must be named each time
+    except OSError, RuntimeError:  # a home that is missing or cannot be written: plug-ins must be named each time
         return None
 
 

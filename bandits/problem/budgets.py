@@ -5,16 +5,13 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable
 from functools import partial
-from typing import TypeVar
 
 from ..errors import BadParameter
-
-F = TypeVar("F", bound=Callable[..., object])
 
 _MARK = "bandits fixed budget"  # cannot be one of the user's attributes
 
 
-def fixed_budget(answer: F) -> F:
+def fixed_budget[F: Callable[..., object]](answer: F) -> F:
     """Declare that an agent answers when its budget is spent. Such agents are ranked by their errors, not by samples.
 
     A subclass inherits the declaration, unless the subclass overrides ``answer``.

@@ -7,14 +7,12 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ..errors import BadParameter
 from ..errors.tracebacks import trim_errors
 from . import Entry, Kind, add_former_name, claim_name, find, store_entry
 from .assumptions import Assumption, AssumptionName, read_assumptions
-
-T = TypeVar("T")
 
 
 class Named(Protocol):
@@ -25,10 +23,7 @@ class Named(Protocol):
         """The name to register."""
 
 
-E = TypeVar("E", bound=Named)
-
-
-def register_trial(name: str, *, source: str = "", version: int = 1) -> Callable[[T], T]:
+def register_trial[T](name: str, *, source: str = "", version: int = 1) -> Callable[[T], T]:
     """Register a neural trial under a name: a class whose ``run(batch)`` plays a batch of replications of a model.
 
     Args:
@@ -54,7 +49,7 @@ def register_trial(name: str, *, source: str = "", version: int = 1) -> Callable
     return make_decorator("trial", name, source, version)
 
 
-def register_experiment(experiment: E, *, source: str = "", former_name: str | None = None) -> E:
+def register_experiment[E: Named](experiment: E, *, source: str = "", former_name: str | None = None) -> E:
     """Register an experiment under its own name, for ``bandits run NAME``.
 
     Args:
@@ -80,12 +75,12 @@ def register_experiment(experiment: E, *, source: str = "", former_name: str | N
     return experiment
 
 
-def register_recipe(name: str, declared: T) -> T:
+def register_recipe[T](name: str, declared: T) -> T:
     """Register how a model is trained, declared as `bandits.neural.training.declared.Declared`, and return it."""
     return make_decorator("recipe", name, "")(declared)
 
 
-def register_listener(name: str) -> Callable[[T], T]:
+def register_listener[T](name: str) -> Callable[[T], T]:
     """Register a listener, which receives every metric that a neural trial logs.
 
     A function is called as ``(batch, step, metric, values)``. A class is instantiated for each replication, and
@@ -108,7 +103,7 @@ def register_listener(name: str) -> Callable[[T], T]:
     return make_decorator("listener", name, "")
 
 
-def make_decorator(
+def make_decorator[T](
     kind: Kind,
     name: str,
     source: str,

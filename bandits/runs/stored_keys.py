@@ -11,7 +11,7 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import pyarrow as pa
 
@@ -32,7 +32,6 @@ from ..store.run_folder import RunFolder
 from ..store.run_record import RunRecord
 from .declarations import ExperimentPlan
 
-C = TypeVar("C", bound=AnyCell)
 Row = Mapping[str, Any]
 
 IDENTIFYING_COLUMNS = ("parameters", "versions", "declaration_key")  # the ends of their names in cells.parquet
@@ -56,7 +55,7 @@ def rename_cells(plan: ExperimentPlan, keys: Mapping[str, str]) -> ExperimentPla
     )
 
 
-def replace_keys(cells: Sequence[C], keys: Mapping[str, str]) -> list[C]:
+def replace_keys[C: AnyCell](cells: Sequence[C], keys: Mapping[str, str]) -> list[C]:
     """Return cells with other keys, given by their present keys."""
     return [replace(cast(Any, cell), stored_key=keys[cell.key]) if cell.key in keys else cell for cell in cells]
 

@@ -117,7 +117,7 @@ def _run_in_child(*connections: Connection) -> None:
 
     try:
         environment, call = connections[0].recv()
-    except (EOFError, OSError):  # the driver was killed
+    except EOFError, OSError:  # the driver was killed
         return
     _set_environment(environment)  # again, because the driver may have changed what the top of the script sets
     multiprocessing.set_start_method(None, force=True)  # the user's own processes need not start as workers do

@@ -29,7 +29,7 @@ class RayTimedOut(NoRayHere):
 def need_ray() -> None:
     """Raise `NoRayHere` unless Ray is installed."""
     if importlib.util.find_spec("ray") is None:
-        raise NoRayHere("Ray is not installed: 'pip install ray' (there is none for Intel Macs or Python 3.15)")
+        raise NoRayHere("Ray is not installed: 'pip install ray' (there is none for Python 3.15)")
 
 
 def check_address(address: str) -> None:

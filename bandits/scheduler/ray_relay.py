@@ -134,7 +134,7 @@ def relay(
             connection.poll(None)  # the driver finds Ray's processes only while their parent lives
     except UsageError as error:
         outbox.send(error)
-    except (EOFError, OSError):  # the driver has what it wanted, or is gone
+    except EOFError, OSError:  # the driver has what it wanted, or is gone
         pass
     finally:
         outbox.close()  # the outbox may still be reading rows from Ray's memory

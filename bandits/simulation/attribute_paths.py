@@ -17,7 +17,7 @@ def read_part(holder: Any, step: str, default: Any = None) -> Any:
         return holder.get(_find_key(holder, step), default)
     try:
         return holder[int(step)] if step.isdigit() and isinstance(holder, list | tuple) else getattr(holder, step)
-    except (AttributeError, IndexError, ValueError):  # the last is for an empty cell of a closure
+    except AttributeError, IndexError, ValueError:  # the last is for an empty cell of a closure
         return default
 
 

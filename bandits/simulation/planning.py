@@ -93,7 +93,7 @@ class Plan:
                 continue
             except BanditsError:
                 raise
-            except (Exception, SystemExit):
+            except Exception, SystemExit:
                 pass  # a broken constructor is reported by the run, with its cell; other cells go on
             self._add_cell(cell, env, (*env_doubts, *doubts))
 

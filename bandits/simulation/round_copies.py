@@ -8,7 +8,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Iterable
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -18,8 +18,6 @@ from ..numerics.capture import ROUND
 from ..problem.feedback import Feedback
 from ..registry import Entry
 
-T = TypeVar("T")
-
 
 def list_keepers(entries: Iterable[Entry]) -> set[str]:
     """Return the kinds, "agent" or "environment", of the classes in which a user's method on arrays runs."""
@@ -27,7 +25,7 @@ def list_keepers(entries: Iterable[Entry]) -> set[str]:
     return {entry.kind for entry in own if not isinstance(entry.target, type) or has_user_methods(entry.target)}
 
 
-def copy_arguments(method: Callable[..., T]) -> Callable[..., T]:
+def copy_arguments[T](method: Callable[..., T]) -> Callable[..., T]:
     """Wrap a method ``method(t, ...)`` so that it gets copies of its arguments, except while a round is captured."""
     return lambda t, *values: method(t, *(values if t is ROUND else map(copy_round_value, values)))
 

@@ -13,11 +13,9 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ..errors import BanditsError
-
-Reader = TypeVar("Reader", bound=Callable[..., bytes | None])
 
 DELIVERED = "bandits.delivered"  # the audit event for a read of the driver's file, with its path and state
 
@@ -45,7 +43,7 @@ class FileRequest:
         """Make the call in this process; None if the file cannot be read here."""
         try:
             return self.reader(*self.arguments, **self.keywords)
-        except (BanditsError, OSError):
+        except BanditsError, OSError:
             return None
 
 
@@ -90,7 +88,7 @@ def reading_from(files: DriverFiles | None) -> Iterator[None]:
         _files = previous_files
 
 
-def read_on_driver(reader: Reader) -> Reader:
+def read_on_driver[Reader: Callable[..., bytes | None]](reader: Reader) -> Reader:
     """Mark a function that returns the bytes of a file, so that workers on a cluster get the driver's file.
 
     The reader must be a module-level function, with arguments that are plain data, the path first. For an unreadable

@@ -255,7 +255,7 @@ class RunFolder(Folder):
         """Return run.json, or raise `StoreError` if another process has written the file since the last read."""
         try:
             on_disk = self.read("run.json")
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             on_disk = None
         except OSError as error:
             raise self._make_write_error("run.json", error) from error

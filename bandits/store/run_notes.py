@@ -31,7 +31,7 @@ def list_run_notes(folder: RunFolder) -> list[str]:
     try:
         unequal = [record.unequal_tuning] if record.unequal_tuning else []
         return [*mixed, *_describe_tuning(folder, record), *unequal, *_describe_changed_files(folder, record)]
-    except (KeyError, TypeError, ValueError, AttributeError):
+    except KeyError, TypeError, ValueError, AttributeError:
         return [f"{folder.place}/run.json has a malformed record of its sources or its tuning: they are not checked."]
 
 

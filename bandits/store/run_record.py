@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 from ..errors.doubts import join_doubts
 from .run_entries import (
@@ -27,10 +27,9 @@ from .run_entries import (
 UNKNOWN = "unknown"  # in place of the hash of code that lies in no file, or that a run has not recorded
 
 _REQUIRED: Any = object()
-_T = TypeVar("_T")
 
 
-class _Entry(Generic[_T]):
+class _Entry[T]:
     """An attribute of `RunRecord` that reads, writes and deletes one entry of run.json.
 
     Args:
@@ -38,19 +37,19 @@ class _Entry(Generic[_T]):
         default: The value of an entry that is missing or null. Reading never adds the default to run.json.
     """
 
-    def __init__(self, key: str, default: _T = _REQUIRED) -> None:
+    def __init__(self, key: str, default: T = _REQUIRED) -> None:
         self.key = key
         self._default = default
 
-    def __get__(self, record: RunRecord, owner: type) -> _T:
+    def __get__(self, record: RunRecord, owner: type) -> T:
         if record is None:  # looked up on the class, as by `help`
             return self
         parent = self._get_parent(record)
         if parent.get(self.key) is None and self._default is not _REQUIRED:
             return copy(self._default)
-        return cast(_T, parent[self.key])
+        return cast(T, parent[self.key])
 
-    def __set__(self, record: RunRecord, value: _T) -> None:
+    def __set__(self, record: RunRecord, value: T) -> None:
         self._get_parent(record)[self.key] = value
 
     def __delete__(self, record: RunRecord) -> None:
@@ -60,7 +59,7 @@ class _Entry(Generic[_T]):
         return record.entries
 
 
-class _Declared(_Entry[_T]):
+class _Declared[T](_Entry[T]):
     """An attribute of `RunRecord` for one entry of the experiment's declaration."""
 
     def _get_parent(self, record: RunRecord) -> dict[str, Any]:

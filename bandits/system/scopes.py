@@ -4,13 +4,11 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 @contextmanager
-def set_within(variable: ContextVar[Any], value: T) -> Iterator[T]:
+def set_within[T](variable: ContextVar[Any], value: T) -> Iterator[T]:
     """Set a variable until the block ends, and yield the value."""
     token = variable.set(value)
     try:

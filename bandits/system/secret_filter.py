@@ -13,10 +13,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
 from itertools import chain
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote
-
-T = TypeVar("T")
 
 MARK = re.compile(r"<secret(?: \w+)?>")  # in place of a secret, with a digest where the value must be found again
 
@@ -71,7 +69,7 @@ _MAY_NAME_SECRET = re.compile(f"{_HINTS}|bearer|://", re.IGNORECASE)
 _noted: frozenset[str] = frozenset()
 
 
-def hide_secrets(data: T) -> T:
+def hide_secrets[T](data: T) -> T:
     """Return a text, or a copy of plain data, with ``<secret>`` in place of each secret."""
     hidden: T = _Filter(lambda secret: "<secret>", finds_words=True).apply("", data)
     return hidden
@@ -83,7 +81,7 @@ def format_default(name: str, value: object) -> str:
     return (text if isinstance(value, int | float) else hide_secrets(text)).partition("=")[2][:40]
 
 
-def replace_secrets(data: T, make_mark: Callable[[str], str]) -> T:
+def replace_secrets[T](data: T, make_mark: Callable[[str], str]) -> T:
     """Return parameters with a mark in place of each secret.
 
     A short password is not looked for inside other texts, as it is in a message: that would change the keys of cells.

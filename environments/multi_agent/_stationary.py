@@ -83,7 +83,7 @@ class StationaryBandits(Bandits):
 
         Each honest learner must distinguish the best arms of all bandits by its own plays.
         """
-        constants = []
+        constants: list[float] = []
         for lane in range(self._means.shape[2]):
             best_arms = np.unique(self._means[:, :, lane].argmax(axis=1))
             constants.append(self._compute_terms(lane)[:, best_arms][self.bandit[honest]].sum())

@@ -9,15 +9,11 @@ import hashlib
 import pickle
 from collections.abc import Callable
 from functools import wraps
-from typing import ParamSpec, TypeVar
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _MAX_BYTES = 2**25  # for each function: 30,000 graphs of 10 arms, or 1,000 graphs of 2,000 edges
 
 
-def cache_by_content(function: Callable[P, T]) -> Callable[P, T]:
+def cache_by_content[**P, T](function: Callable[P, T]) -> Callable[P, T]:
     """Cache a function that depends only on the values of its arguments, calls no user's code, and never warns."""
     results: dict[bytes, bytes] = {}
     n_bytes = 0

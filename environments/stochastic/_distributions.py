@@ -84,7 +84,8 @@ class Pareto(Distributions):
             self.parameter = minimum
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
-        return self._minimum[action] * exponentials(self._log_mean[action] * stream.exponential(t))
+        rewards: FloatArray = self._minimum[action] * exponentials(self._log_mean[action] * stream.exponential(t))
+        return rewards
 
     def divergences(self, best: int) -> FloatArray | None:
         if self.family:

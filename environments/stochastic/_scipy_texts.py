@@ -51,7 +51,7 @@ def parse_distribution(text: str) -> Any:
         # Indexing by () turns an array without axes into a number, and leaves other arrays unchanged.
         numbers = {key: np.asarray(value, dtype=np.float64)[()] for key, value in parameters.items()}
         return families[name](**numbers)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         expected = ", ".join(_list_parameters(families[name]))
         raise ValueError(f"{name} takes the numbers {expected}, got '{text:.60}'") from None
 

@@ -140,7 +140,8 @@ class Restore(MethodTrial, DeclaresVerdictRules):
         """Apply the method once. ``inputs`` are the models and the sampler's settings."""
         from bandits.neural.methods.diffusion.inverse.restoration import restore
 
-        return restore(self.method, operator, y, noise, schedule, **inputs | self.parameters)
+        arguments: dict[str, Any] = inputs | self.parameters
+        return restore(self.method, operator, y, noise, schedule, **arguments)
 
     def _log(self, batch: Batch, run: Restored, x: Tensor, operator: Any, truth: Tensor) -> None:
         """Log errors of x, one image for each replication, and the network evaluations; keep truth and x."""

@@ -59,7 +59,7 @@ class Ledger:
     """
 
     plays: dict[float, Play] = {}  # noqa: RUF012  # shared on purpose: a spy must not hold the ledger as its state
-    agents: dict[int, "AgentSpy"] = {}  # noqa: RUF012  # as above
+    agents: dict[int, AgentSpy] = {}  # noqa: RUF012  # as above
 
 
 def make_generator(given):

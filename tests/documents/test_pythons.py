@@ -19,8 +19,8 @@ def test_failed_installation_fails_the_check(monkeypatch):
     try_lowest_versions = runpy.run_path(str(ROOT / ".ci/pythons.py"))["try_lowest_versions"]
     monkeypatch.setattr("subprocess.run", lambda words, **_: SimpleNamespace(returncode=int("numpy==2.0" in words)))
 
-    assert try_lowest_versions("python3.11", ["numpy>=2.0,<3"]) == "failed"
-    assert try_lowest_versions("python3.11", ["numpy>=2.1,<3"]) == "passed"
+    assert try_lowest_versions("python3.14", ["numpy>=2.0,<3"]) == "failed"
+    assert try_lowest_versions("python3.14", ["numpy>=2.1,<3"]) == "passed"
 
 
 def test_lowest_versions_keep_their_markers():
@@ -66,7 +66,7 @@ def test_missing_wheel_stops_at_once_and_names_another_python(tmp_path):
 
     assert process.returncode
     assert "pytest" not in process.stdout
-    assert "'make test PYTHON=python3.13'" in process.stderr
+    assert "'make test PYTHON=python3.14'" in process.stderr
 
 
 def test_workflow_runs_both_commands_on_the_pythons_of_the_classifiers():
@@ -74,10 +74,10 @@ def test_workflow_runs_both_commands_on_the_pythons_of_the_classifiers():
     named = re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text())
 
     assert job["strategy"]["matrix"]["python"] == named
-    assert [step["run"] for step in job["steps"] if "run" in step] == ["make quickstart", "make test"]
+    assert [step["run"] for step in job["steps"] if "run" in step] == ["make quickstart PYTHON=python", "make test"]
 
 
-@pytest.mark.parametrize(("python", "needed"), [("3.11", True), ("3.14", True), ("3.15", False)])
+@pytest.mark.parametrize(("python", "needed"), [("3.14", True), ("3.15", False)])
 def test_ray_is_required_only_on_pythons_with_wheels(python, needed):
     dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
     (ray,) = (requirement for requirement in map(Requirement, dependencies) if requirement.name == "ray")
@@ -85,31 +85,14 @@ def test_ray_is_required_only_on_pythons_with_wheels(python, needed):
     assert ray.marker.evaluate({"python_version": python, "sys_platform": "linux"}) == needed
 
 
-@pytest.mark.parametrize(
-    ("name", "with_wheel", "without_wheel"), [("numba", "0.62.1", "0.63.1"), ("scs", "3.2.8", "3.3.1")]
-)
-def test_intel_macs_get_only_releases_with_wheels(name, with_wheel, without_wheel):
-    lines = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
-    lines += [line for line in (ROOT / "constraints.txt").read_text().splitlines() if not line.startswith("#")]
-    intel_mac = {"sys_platform": "darwin", "platform_machine": "x86_64"}
+@pytest.mark.parametrize(("status", "chosen"), [(0, "python3.14"), (127, "python3")])
+def test_make_prefers_the_python_with_all_wheels_if_it_starts(tmp_path, monkeypatch, status, chosen):
+    (tmp_path / "python3.14").write_text(f"#!/bin/sh\nexit {status}\n")
+    (tmp_path / "python3.14").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    for name in ("PYTHON", "MAKEFLAGS"):
+        monkeypatch.delenv(name, raising=False)
 
-    allowed = [with_wheel, without_wheel]
-    for requirement in map(Requirement, lines):
-        if requirement.name == name and (requirement.marker is None or requirement.marker.evaluate(intel_mac)):
-            allowed = list(requirement.specifier.filter(allowed))
+    printed = subprocess.check_output(["make", "-n", "quickstart", f"VENV={tmp_path / 'new'}"], cwd=ROOT, text=True)
 
-    assert allowed == [with_wheel]
-
-
-@pytest.mark.parametrize("python", ["3.11", "3.13", "3.14", "3.15"])
-@pytest.mark.parametrize("system", ["linux x86_64", "linux aarch64", "darwin arm64", "win32 AMD64"])
-def test_lock_for_all_systems_gives_the_numba_of_intel_macs_only_to_pythons_with_its_wheels(python, system):
-    """uv locks one version for all systems, unless a requirement rules that version out."""
-    dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
-    platform, machine = system.split()
-    here = {"python_version": python, "sys_platform": platform, "platform_machine": machine}
-
-    numbas = [each for each in map(Requirement, dependencies) if each.name == "numba"]
-    is_allowed = all("0.62.1" in each.specifier for each in numbas if not each.marker or each.marker.evaluate(here))
-
-    assert is_allowed == (python in ("3.11", "3.13"))
+    assert f"\n{chosen} -m venv" in printed

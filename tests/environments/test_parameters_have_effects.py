@@ -71,7 +71,7 @@ def record_play(name, parameters):
     with warnings.catch_warnings(record=True, action="always") as caught:
         try:
             env = build(environment(name, **parameters))
-        except (UsageError, ValueError):
+        except UsageError, ValueError:
             return None
         network = env.problem.network
         rounds = []

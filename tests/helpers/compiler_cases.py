@@ -16,8 +16,6 @@ random values:
 A case may assign to the local variables c, o and z.
 """
 
-import sys
-
 from bandits.simulation.compiler.numpy_c import is_power_a_ufunc
 
 
@@ -224,7 +222,6 @@ CONTAINERS = [
     "window.clear(); bool(window)",
     "[window.pop() for z in window]",
     "z = [[] for c in range(3)]; z[k].append(x); z",
-    *(["sum(xs), sum(mixed), sum(d.values())"] if sys.version_info < (3, 12) else []),
 ]
 LIST_CHANGES = [
     "z = []; z.insert(k, x); z.insert(0, i); z.insert(j, y); z",

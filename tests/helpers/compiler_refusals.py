@@ -4,7 +4,6 @@ The tables map a fragment of the note to its cases. These have the form and the 
 may also use `GLOBALS` and the members of `Unusual`.
 """
 
-import sys
 from collections import defaultdict
 from functools import cached_property
 from types import SimpleNamespace
@@ -61,7 +60,7 @@ OPERANDS = {
     "a variable as strict": ["list(zip(v, w, strict=p))"],
     "a dict or set with keys of type": ["{p: x}", "{x: y}", "len({x})"],
     "only before None, True and False": ["x is y"],
-    "since Python 3.12": ["sum(xs)"] if sys.version_info >= (3, 12) else [],
+    "rounds Python's floats otherwise": ["sum(xs)"],
 }
 SYNTAX = {
     "define this name": ["undefined"],

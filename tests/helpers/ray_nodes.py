@@ -83,7 +83,8 @@ def serve(head_cpus: int, head_gpus: int) -> None:
     leave_out_api_server()
     node_options = {"num_cpus": 1, "object_store_memory": 80 * 2**20, "node_ip_address": "127.0.0.1"}
     head_options = {"include_dashboard": False, "num_cpus": head_cpus, "num_gpus": head_gpus}
-    cluster = Cluster(initialize_head=True, head_node_args=node_options | head_options)
+    has_token = os.environ.get("RAY_AUTH_MODE") != "disabled"
+    cluster = Cluster(initialize_head=True, head_node_args=node_options | head_options, enable_token_auth=has_token)
     nodes = [cluster.head_node]
     print(cluster.address, flush=True)
 

@@ -104,7 +104,7 @@ def test_auto_address_is_read_from_the_file_of_ray_start(port, monkeypatch, tmp_
 
 @pytest.fixture
 def without_ray(monkeypatch):
-    """As on a Mac with an Intel processor."""
+    """As on Python 3.15."""
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
 
 

@@ -171,7 +171,7 @@ def _draw_band(panel: Axes, band: Band, i: int, label: str) -> None:
         panel.errorbar(band.t, band.middle, yerr=error, label=plain_text(label), **options)
         return
 
-    markers = {}
+    markers: dict[str, Any] = {}
     if get_style().marked and np.isfinite(band.middle[indices]).any():  # stagger the markers of different agents
         markers = marker(i) | {"markevery": (0.14 * (0.1 + 0.618 * i % 1), 0.14)}
     t = band.t[indices]

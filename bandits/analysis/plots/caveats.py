@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from ...errors import NotLogged
 from ..results.partial_means import describe_partial_means
 from ..results.summaries import explain_uncounted_column
 from ..results.views import LogView
 
-View = TypeVar("View", bound=LogView)
 
-
-def select_drawable(log: View, column: str, at: int | None = None) -> tuple[View, list[str]]:
+def select_drawable[View: LogView](log: View, column: str, at: int | None = None) -> tuple[View, list[str]]:
     """Return the log without the agents whose messages or bits were not counted, and notes for the caption.
 
     Raises:

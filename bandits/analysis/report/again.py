@@ -110,7 +110,7 @@ def _build_run_command(record: RunRecord) -> str | None:
         if record.is_neural != experiment.is_neural:
             return None
         options = experiment.options_for(record.declaration)
-    except (BanditsError, ValueError):
+    except BanditsError, ValueError:
         return None
     if options is None:
         return None

@@ -23,7 +23,7 @@ def unify_log_schemas(schemas: Sequence[pa.Schema]) -> pa.Schema:
         try:
             candidates = [pa.schema([fields[0].with_type(data_type)]) for data_type in types]
             unified.append(pa.unify_schemas(candidates, promote_options="permissive").field(0))
-        except (pa.ArrowInvalid, pa.ArrowTypeError):
+        except pa.ArrowInvalid, pa.ArrowTypeError:
             add_doubt(
                 f"the dataset lacks the column {name}, which is {' or '.join(sorted(map(str, types)))} in different "
                 "cells: select() some cells first, or use to_pandas()"

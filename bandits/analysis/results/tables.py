@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from math import isnan, nan
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from ...registry import find
 from ...text.html import Html, html, join_html
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-Summary: TypeAlias = "pd.DataFrame | Sequence[Mapping[str, Any]]"
+type Summary = pd.DataFrame | Sequence[Mapping[str, Any]]
 """`Log.summary`, or its rows: to import pandas takes as long as to read a million replications."""
 
 

@@ -208,7 +208,7 @@ def _convert_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Tar
             array = array.astype(np.float64)
         else:
             raise ValueError(array.shape)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise BadParameter(
             "policy must be a Policy, a function of a row, or an arm or probabilities for each row, got "
             + shorten_text(one_line(repr(table)))
@@ -380,5 +380,5 @@ def _find_arm(arm: Any, logged: Sequence[str]) -> int | None:
 def _parse_number(name: Any) -> float | None:
     try:
         return float({"True": 1, "False": 0}.get(name, name))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import repeat
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -29,8 +29,6 @@ from .observed import (
 from .rows import Rows
 
 Contexts = Any  # an array, a data frame, a list of rows, or the number of requests
-
-T = TypeVar("T")
 
 
 class Choices(NamedTuple):
@@ -114,7 +112,7 @@ def align_by_index(**arguments: Any) -> list[Any]:
     return [align_rows(value, index, name, indexed[0]) for name, value in arguments.items()]
 
 
-def convert_each(name: str, convert: Callable[..., T], *columns: Sequence[Any]) -> list[T]:
+def convert_each[T](name: str, convert: Callable[..., T], *columns: Sequence[Any]) -> list[T]:
     """Convert the entries of an argument one by one. An error names the index of the invalid entry."""
     converted = []
     try:

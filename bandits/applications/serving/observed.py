@@ -40,7 +40,7 @@ def _convert_to_floats(values: Any, expected: str) -> FloatArray:
     """Convert values to a new float array; on failure, raise an error that begins with ``expected``."""
     try:
         return np.array(values, dtype=np.float64)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise BadParameter(f"{expected}, got {values!r:.80}") from None
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -19,8 +19,6 @@ from ...problem import INDICATORS, Preparation, Source
 from ...protocol import FloatArray, Problem
 from ...text.wording import join_first_names
 from .cells import Warn
-
-T = TypeVar("T")
 
 
 def standardise_features(table: Preparation, values: FloatArray) -> FloatArray:
@@ -106,7 +104,7 @@ def _list_columns(table: Preparation) -> list[str]:
     return [source.column for source in (*table.sources, *table.ones)]
 
 
-def _match_spellings(names: Iterable[T], known: Iterable[T], fold: Callable[[T], object]) -> dict[T, T]:
+def _match_spellings[T](names: Iterable[T], known: Iterable[T], fold: Callable[[T], object]) -> dict[T, T]:
     """Map each name that is not ``known`` to the known name that is left over, if ``fold`` makes the two equal."""
     given, wanted = dict.fromkeys(names), dict.fromkeys(known)
     left_over = {fold(name): name for name in wanted if name not in given}

@@ -163,7 +163,7 @@ def _as_array(value: object) -> FloatArray | None:
         return None
     try:
         return np.asarray(value, dtype=np.float64)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
 
 

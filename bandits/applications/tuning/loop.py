@@ -16,31 +16,29 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ...analysis.statistics.direction import Goal
 
-Request = TypeVar("Request")
-Request_co = TypeVar("Request_co", covariant=True)
-Cost = TypeVar("Cost")
-Cost_contra = TypeVar("Cost_contra", contravariant=True)
 Costs = tuple[float, ...]  # the costs of one evaluation, one per objective
 
 DEFAULT_FAILURE_COST = 1e9  # the cost of a failure while no evaluation has worked
 FAILED: Costs = (math.inf,)  # the costs of a failure, for any number of objectives
 
 
-class Planner(Protocol[Request_co, Cost_contra]):
+class Planner[Request, Cost](Protocol):
     """Decides what a search evaluates."""
 
-    def ask(self) -> Sequence[Request_co]:
+    def ask(self) -> Sequence[Request]:
         """Return the requests that may be evaluated now, in parallel; none if the search is over."""
 
-    def tell(self, costs: Sequence[Cost_contra]) -> None:
+    def tell(self, costs: Sequence[Cost]) -> None:
         """Take the costs of these requests, in order. Less is better, and a failure's cost is not finite."""
 
 
-def ask_and_tell(planner: Planner[Request, Cost], evaluate: Callable[[Sequence[Request]], Sequence[Cost]]) -> None:
+def ask_and_tell[Request, Cost](
+    planner: Planner[Request, Cost], evaluate: Callable[[Sequence[Request]], Sequence[Cost]]
+) -> None:
     """Run a search until the planner asks for nothing, or ``evaluate`` returns no costs.
 
     Args:

@@ -194,7 +194,7 @@ def _allocate_replications(
 def _read_costs(path: str, metric: str, goal: Goal, replications: Sequence[Replication]) -> list[float]:
     """Read each replication's cost from the last logged value; NaN for a failed replication."""
     log = load(path)
-    last = [log.last(info, metric) if log.rows(info).num_rows else {} for info in log.trials]
+    last: list[dict[int, float]] = [log.last(info, metric) if log.rows(info).num_rows else {} for info in log.trials]
     return [get_cost_sign(goal) * last[trial].get(number, math.nan) for trial, number in replications]
 
 

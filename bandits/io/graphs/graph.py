@@ -176,7 +176,7 @@ def to_weight(value: Any) -> float:
     """Return an edge's weight as a number, or NaN."""
     try:
         return float(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return math.nan
 
 

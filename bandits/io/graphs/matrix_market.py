@@ -99,7 +99,7 @@ def _parse_column(entries: list[NumberedLine], column: int) -> FloatArray:
     for position, (number, words) in enumerate(entries):
         try:
             values[position] = float(words[column])
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             raise ValueError(
                 f"line {number} is {' '.join(words)!r:.60}, expected a number as word {column + 1}"
             ) from None

@@ -290,7 +290,7 @@ class Table:
             return self.numbers(name)[:, None]
         try:
             vectors = np.array(column.tolist(), dtype=np.float64)
-        except (TypeError, ValueError, OverflowError):
+        except TypeError, ValueError, OverflowError:
             vectors = np.empty(0)
         if vectors.ndim != 2 or not np.isfinite(vectors).all():
             raise BadParameter(

@@ -7,13 +7,13 @@ lengths. The data source is a setting like any other, so that one recipe serves 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 import numpy as np
 import torch
 from torch import Tensor, nn
 
-Data: TypeAlias = Tensor | tuple[Tensor, ...]
+type Data = Tensor | tuple[Tensor, ...]
 
 
 def parts(data: Data) -> tuple[Tensor, ...]:

@@ -6,7 +6,7 @@ import warnings
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
-from typing import Any, TypeVar
+from typing import Any
 
 import torch
 from torch import Tensor, nn
@@ -19,8 +19,6 @@ from ..placement import on_device
 from ..randomness import randomness_kept
 from .drawn_weights import DrawnWeights, DrawTracker
 from .snapshot import Snapshot, list_tensors
-
-T = TypeVar("T")
 
 _caches: dict[str, ModelCache] = {}  # by type of device
 _SHARING_REMEDY = "set at_once = 1 in the trial's class, or change a copy.deepcopy of the model"
@@ -51,7 +49,7 @@ class ModelCache:
         self._outside: tuple[type, ...] = ()
 
     @pause_play_clock()
-    def get(self, key: Hashable, load: Callable[[], T], device: torch.device, *, track_draws: bool = False) -> T:
+    def get[T](self, key: Hashable, load: Callable[[], T], device: torch.device, *, track_draws: bool = False) -> T:
         """Return the model of that key on the device, loaded if need be.
 
         Initial weights that ``load`` draws from the global generators are the same in every process. An object with

@@ -267,7 +267,7 @@ class KernelCache:
             toolchain = (codegen.magic_tuple(), _VERSIONS, bool(numba.config.BOUNDSCHECK))
             key = (fingerprint(self._dispatcher, _require_kernel), callee_hashes, str(sig), *toolchain)
             folder = cache_folder()
-        except (_NoFingerprint, ValueError, RuntimeError):  # an empty closure, or no home
+        except _NoFingerprint, ValueError, RuntimeError:  # an empty closure, or no home
             return None
         if " at 0x" in str(sig) and not callee_hashes:
             return None  # the type of an object of this process

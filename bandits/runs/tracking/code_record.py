@@ -295,7 +295,7 @@ def _read_commit(folder: Path, files: Collection[str]) -> str | None:
     try:
         commit = git("rev-parse", "HEAD")
         status = git("status", "--porcelain", "--ignored", "--", *sorted(files))
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return None
     differing = [line for line in status.splitlines() if "__pycache__" not in line]
     return f"{commit}-dirty" if differing else commit

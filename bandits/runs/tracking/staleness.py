@@ -214,7 +214,7 @@ class StalenessCheck:
                 is_same, inputs = self._call_isolated(activity, _replay, job, self._folder.read_part(part), part.first)
                 if not is_same:
                     return False
-        except (PlayError, DamagedPart):
+        except PlayError, DamagedPart:
             return False
 
         if parts and inputs is not None and None in self._list_inputs(job):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
 from functools import cache, reduce
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 from numba import from_dtype, types
@@ -17,7 +17,7 @@ from numba.extending import models, register_model
 
 from .refusal import NotCompilable
 
-Kind: TypeAlias = Any  # numba has no annotations
+type Kind = Any  # numba has no annotations
 
 BOOL = types.boolean
 INT = types.int64

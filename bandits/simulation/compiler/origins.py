@@ -17,12 +17,12 @@ import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from itertools import product
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import numpy as np
 
-Source: TypeAlias = "str | tuple[Sources, Sources]"
-Sources: TypeAlias = frozenset[Source]
+type Source = str | tuple[Sources, Sources]
+type Sources = frozenset[Source]
 
 PYTHON = "a number of Python"
 NUMPY = "a number of NumPy"

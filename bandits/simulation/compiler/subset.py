@@ -8,14 +8,12 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from .cases import by_cases, has_cases
 from .kinds import ARM, UNKNOWN, describe, get_family, strip_none
 from .refusal import NotCompilable
 from .terms import Term, as_term, convert, stop, untag
-
-R = TypeVar("R", bound=Callable[..., Term | None])
 
 UNEXPECTED_NONE = "None: give the variable a value of its type from the start"
 REMEDIES = {
@@ -41,7 +39,7 @@ class _Entry(NamedTuple):
 OPERATIONS: dict[object, list[_Entry]] = {}
 
 
-def listed(
+def listed[R: Callable[..., Term | None]](
     *operations: object, on: str | None = None, keeps_none: bool = False, keeps_unions: bool = False
 ) -> Callable[[R], R]:
     """Add a rule to the table.

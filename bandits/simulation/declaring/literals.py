@@ -30,7 +30,7 @@ def read_value(text: str, receivers: Sequence[Receiver] = (), depth: int = 0) ->
     """
     try:
         value = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return _read_other_syntax(text, receivers, depth)
 
     if arrives_as_typed(value, receivers):

@@ -111,7 +111,7 @@ def find_receivers(target: Any, name: str) -> list[Receiver]:
         target = target.user_class
     try:
         parameter = inspect.signature(target).parameters[name]
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return []
 
     receiver = Receiver(name, _evaluate_annotation(parameter.annotation, target), parameter.default, is_checked)

@@ -150,7 +150,8 @@ def add_constraint_table(structure: Structure, table: Sequence[Sequence[float]] 
             raise BadParameter(f"a row of constraints must have {n_arms} coefficients and a limit, got {row!r:.60}")
 
     matrix = np.vstack([np.column_stack([structure.rows, structure.limits]), table])
-    return Structure(n_arms, **structure.as_json() | {"rows": matrix[:, :-1], "limits": matrix[:, -1]})
+    arguments: dict[str, Any] = structure.as_json() | {"rows": matrix[:, :-1], "limits": matrix[:, -1]}
+    return Structure(n_arms, **arguments)
 
 
 def _minimise(program: Any) -> float:

@@ -45,7 +45,7 @@ def test_every_kind_is_drawn_or_refused(whole_run, stop, tmp_path):
     for kind in KINDS.keys() - {"heatmap"}:
         try:
             draw(log, kind)
-        except (NotLogged, RunFolderError):
+        except NotLogged, RunFolderError:
             continue
         drawn.add(kind)
 

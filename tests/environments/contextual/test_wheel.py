@@ -33,7 +33,7 @@ def test_rewards_and_regret_match_the_reference_means():
     for arm in range(5):
         feedback = world.step(1, np.full(2000, arm))
         np.testing.assert_allclose(feedback.regret, means.max(axis=1) - means[:, arm])
-        assert stats.kstest(feedback.reward - means[:, arm], "norm", (0, 0.05)).pvalue > 0.01
+        assert stats.kstest(feedback.reward - means[:, arm], stats.norm(0, 0.05).cdf).pvalue > 0.01
 
     # the inner disc has probability delta^2 = 0.49
     assert world.uniform_regret == pytest.approx(0.49 * 4 * 0.2 / 5 + 0.51 * (3 * 49 + 48.8) / 5)

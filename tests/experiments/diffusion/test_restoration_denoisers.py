@@ -149,7 +149,6 @@ def test_denoiser_without_gradients_is_refused_only_if_the_solver_takes_them(mod
         restore("blocked", "dps")
 
 
-@pytest.mark.filterwarnings("ignore:`torch.jit.script` is deprecated")
 @pytest.mark.parametrize("differentiate", [torch.func.jacrev, torch.func.jacfwd])
 def test_solver_gets_the_jacobian_of_the_denoiser(differentiate):
     register_denoiser(shape=(1, 1, 1))(gaussian)

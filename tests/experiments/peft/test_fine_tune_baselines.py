@@ -54,7 +54,6 @@ def build(family):
     return model.eval(), {name: torch.randint(3, 30, (2, 5)) for name in names} | {"use_cache": False}
 
 
-@pytest.mark.filterwarnings("ignore:.*torch.jit.script")
 @pytest.mark.parametrize(
     "family", [name if name in MAIN_FAMILIES else pytest.param(name, marks=slow) for name in LAYOUTS]
 )

@@ -341,7 +341,7 @@ def test_plain_agent_using_torch_is_pointed_to_torch_agent():
         (Unseeded, {}, LINEAR, PlayError, "played twice, .* use self.networks and self.noise"),
         (Seeded, {}, LINEAR.late(missing=0.5), PlayError, "missing or delayed at random: use a constant delay"),
         (Perceptron, {}, LINEAR, PlayError, r"must have shape \(1, 3\), got \(1, 9\): change the last layer"),
-        (TooWide, {}, LINEAR, PlayError, r"round 1: RuntimeError: mat1 and mat2 .* \(3x4 and 7x1\)"),
+        (TooWide, {}, LINEAR, PlayError, r"round 1: RuntimeError: addmm: mat1 and mat2 .* \(3x4 and 7x1\)"),
         (ReturnsArms, {}, LINEAR, PlayError, r"explore must return probabilities of shape \(4, 3\), got shape \(4,\)"),
         (Diverging, {}, LINEAR, PlayError, "round 1: .*training diverged"),
         (PerArm, {"epsilon": 2}, LINEAR, BadParameter, "epsilon must lie in"),

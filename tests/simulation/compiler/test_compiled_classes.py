@@ -520,10 +520,10 @@ class SumOfFloats(Rotation):
         self.arm = int(sum([1e16, float(reward), -1e16]))  # only a compensated sum keeps the reward
 
 
-def test_sum_of_floats_plays_in_python_where_python_compensates_its_rounding():
+def test_sum_of_floats_plays_in_python_because_python_compensates_its_rounding():
     notes = compare_with_python(lambda register: (COINS, register(SumOfFloats)))
 
-    assert ["use np.sum" in note for note in notes] == [True] * (sys.version_info >= (3, 12))
+    assert ["use np.sum" in note for note in notes] == [True]
 
 
 class OwnSort(Rotation):

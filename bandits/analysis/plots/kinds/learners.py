@@ -147,7 +147,7 @@ def _draw_curves(panel: Axes, cell: CellInfo, regret: FloatArray) -> None:
     malicious = cell.environment_parameters.get("malicious", ())
     for learner, bandit in enumerate(cell.assignment or (0,) * cell.learners):
         if learner not in malicious:
-            options = line_style(bandit) | {"linewidth": 0.9, "alpha": 0.8}
+            options: dict[str, Any] = line_style(bandit) | {"linewidth": 0.9, "alpha": 0.8}
             panel.plot(cell.checkpoints, regret[:, learner], label=f"bandit {bandit}", **options)
 
 

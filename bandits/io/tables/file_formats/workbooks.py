@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import io
 import re
+import warnings
 import zipfile
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -55,7 +56,8 @@ def read_workbook(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
         elif "content.xml" in archive.namelist():
             percent_ranges = _find_ods_percentages(archive)
 
-    with pd.ExcelFile(io.BytesIO(content), engine="calamine") as file:
+    with pd.ExcelFile(io.BytesIO(content), engine="calamine") as file, warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "The default load_merged_cells", DeprecationWarning)  # pandas makes that call
         worksheets = [sheet for sheet in file.book.sheets_metadata if sheet.typ == SheetTypeEnum.WorkSheet]
         visible = [sheet.name for sheet in worksheets if sheet.visible == SheetVisibleEnum.Visible]
         frames = {

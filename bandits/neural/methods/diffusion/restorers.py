@@ -6,7 +6,7 @@ import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal, overload
 
 from bandits import checks
 from bandits.errors import BadParameter
@@ -21,7 +21,6 @@ from ..registration import (
     register_method,
 )
 
-F = TypeVar("F", bound=Callable[..., Any])
 Needs = Literal["pixels", "latents", "measurement", "truth", "posterior"]
 
 _LINEAR_NEEDS = {
@@ -87,7 +86,7 @@ class NonlinearFunction(RegisteredMethod):
     """An operator in the registry that was declared with ``linear=False``."""
 
 
-def register_restorer(function: F) -> F:
+def register_restorer[F: Callable[..., Any]](function: F) -> F:
     """Register a solver of inverse problems under the function's name, for ``bandits run STUDY --agents +NAME``.
 
     A solver on pixels takes ``(model, operator, y, noise, schedule)``, and a solver on latents takes
@@ -120,9 +119,9 @@ def register_restorer(function: F) -> F:
 
 
 @overload
-def register_operator(function: F, *, linear: bool = True) -> F: ...
+def register_operator[F: Callable[..., Any]](function: F, *, linear: bool = True) -> F: ...
 @overload
-def register_operator(*, linear: bool = True) -> Callable[[F], F]: ...
+def register_operator[F: Callable[..., Any]](*, linear: bool = True) -> Callable[[F], F]: ...
 def register_operator(function: Any = None, *, linear: bool = True) -> Any:
     """Register a measurement operator, which the image trials select as ``operator="function_name"``.
 

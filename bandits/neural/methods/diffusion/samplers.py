@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
-from typing import Any, ClassVar, Literal, TypeVar, get_args, get_origin, overload
+from typing import Any, ClassVar, Literal, get_args, get_origin, overload
 
 from bandits import checks
 from bandits.errors import BadParameter, did_you_mean
@@ -25,7 +25,6 @@ from ..registration import (
 
 __all__ = ["register_sampler"]
 
-F = TypeVar("F", bound=Callable[..., Any])
 
 SPACINGS = ("trailing", "linspace", "karras")  # all begin at the highest noise level
 _SPACINGS_OF_DDIM = ("trailing", "linspace", "leading")  # three tries for every sampler
@@ -73,9 +72,9 @@ class Scheduler(LibraryMethod, Sampler):
 
 
 @overload
-def register_sampler(function: F, *, setup: Callable[..., Any] | None = None) -> F: ...
+def register_sampler[F: Callable[..., Any]](function: F, *, setup: Callable[..., Any] | None = None) -> F: ...
 @overload
-def register_sampler(*, setup: Callable[..., Any] | None = None) -> Callable[[F], F]: ...
+def register_sampler[F: Callable[..., Any]](*, setup: Callable[..., Any] | None = None) -> Callable[[F], F]: ...
 def register_sampler(function: Any = None, *, setup: Callable[..., Any] | None = None) -> Any:
     """Register a sampler or guidance rule under the function's name, for ``bandits run sampling --agents +NAME``.
 

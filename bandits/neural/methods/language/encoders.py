@@ -91,7 +91,7 @@ def refusing_architecture(model: Any, problem: str) -> Iterator[None]:
     """Turn an error of the libraries at a model's first use into one line that names the architecture."""
     try:
         yield
-    except (BanditsError, torch.cuda.OutOfMemoryError):
+    except BanditsError, torch.cuda.OutOfMemoryError:
         raise
     except (AttributeError, IndexError, RuntimeError, TypeError, ValueError) as error:
         if "memory" in str(error):

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, ClassVar, TypeVar, overload
+from typing import Any, ClassVar, overload
 
 from bandits import checks
 from bandits.errors import BadParameter
@@ -21,8 +21,6 @@ from ..registration import (
     name_function,
     register_method,
 )
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 ADAPTER = ("adapter", "last layer")
 LAST_LAYER = ("last layer",)
@@ -40,11 +38,11 @@ class Retrainer(RegisteredMethod):
 
 
 @overload
-def register_retrainer(function: F) -> F: ...
+def register_retrainer[F: Callable[..., Any]](function: F) -> F: ...
 
 
 @overload
-def register_retrainer(*, tasks: str = "text") -> Callable[[F], F]: ...
+def register_retrainer[F: Callable[..., Any]](*, tasks: str = "text") -> Callable[[F], F]: ...
 
 
 def register_retrainer(function: Any = None, *, tasks: str = "text") -> Any:

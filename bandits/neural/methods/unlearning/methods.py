@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import cycle, product
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ClassVar, overload
 
 import numpy as np
 
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from .request import Request
 
 
-F = TypeVar("F", bound=Callable[..., Any])
 Grid = Sequence[Mapping[str, Any]]
 
 _MAX_FITTED_LOSS = 0.01  # loss up to which a network is said to fit its data
@@ -58,11 +57,13 @@ class Unlearner(RegisteredMethod):
 
 
 @overload
-def register_unlearner(function: F) -> F: ...
+def register_unlearner[F: Callable[..., Any]](function: F) -> F: ...
 
 
 @overload
-def register_unlearner(*, grid: Grid = (), classification_only: bool = False) -> Callable[[F], F]: ...
+def register_unlearner[F: Callable[..., Any]](
+    *, grid: Grid = (), classification_only: bool = False
+) -> Callable[[F], F]: ...
 
 
 def register_unlearner(function: Any = None, *, grid: Grid = (), classification_only: bool = False) -> Any:

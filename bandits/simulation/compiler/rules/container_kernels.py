@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TypeVar
 
 import numpy as np
 
@@ -14,8 +13,6 @@ from ..unions import has_kind, read_number
 from .indexing import wrap_index
 from .numbers import check_whole
 from .strided import Array, is_c_contiguous
-
-T = TypeVar("T")
 
 
 @kernel
@@ -33,26 +30,26 @@ def widen_list(items: list[object], item: Kind) -> list[object]:
 
 
 @kernel
-def list_items(items: Iterable[T]) -> list[T]:
+def list_items[T](items: Iterable[T]) -> list[T]:
     """Return ``list(items)``."""
     return [item for item in items]  # noqa: C416 - a plain loop serves every iterable
 
 
 @kernel
-def append(items: list[T], item: T) -> None:
+def append[T](items: list[T], item: T) -> None:
     """Append one item."""
     items.append(item)
 
 
 @kernel
-def append_all(items: list[T], more: list[T]) -> None:
+def append_all[T](items: list[T], more: list[T]) -> None:
     """Append the items of another list."""
     for item in more:
         items.append(item)
 
 
 @kernel
-def splice(items: list[T], part: slice, more: list[T]) -> None:
+def splice[T](items: list[T], part: slice, more: list[T]) -> None:
     """Replace a slice of a list by the items of a new list, which is used up."""
     start, stop, step = part.indices(len(items))
     if step != 1:
@@ -64,7 +61,7 @@ def splice(items: list[T], part: slice, more: list[T]) -> None:
 
 
 @kernel
-def trim_deque(queue: tuple[list[T], list[int]]) -> None:
+def trim_deque[T](queue: tuple[list[T], list[int]]) -> None:
     """Remove the first items of a deque that exceeds its maximal length."""
     items, counts = queue
     while len(items) > counts[1]:
@@ -78,26 +75,26 @@ def raise_version(counts: list[int]) -> None:
 
 
 @kernel
-def clear_list(items: list[T]) -> None:
+def clear_list[T](items: list[T]) -> None:
     """Remove and release all items."""
     while len(items):
         items.pop()
 
 
 @kernel
-def repeat(items: list[T], count: int) -> list[T]:
+def repeat[T](items: list[T], count: int) -> list[T]:
     """Return ``items * count``."""
     return [item for _ in range(count) for item in items]
 
 
 @kernel
-def reorder(items: list[T], order: Array) -> list[T]:
+def reorder[T](items: list[T], order: Array) -> list[T]:
     """Return the items at these positions."""
     return [items[position] for position in order]
 
 
 @kernel
-def unzip(pairs: list[tuple[float, T]]) -> tuple[list[float], list[T]]:
+def unzip[T](pairs: list[tuple[float, T]]) -> tuple[list[float], list[T]]:
     """Return the first and the second parts of pairs."""
     return [pair[0] for pair in pairs], [pair[1] for pair in pairs]
 
@@ -138,7 +135,7 @@ def find_best(items: Iterable[float], is_maximum: bool) -> float:
 
 
 @kernel
-def pick_best(pairs: list[tuple[float, T]], kind: Kind, is_maximum: bool) -> T:
+def pick_best[T](pairs: list[tuple[float, T]], kind: Kind, is_maximum: bool) -> T:
     """Return ``max`` or ``min`` with a key, from at least one pair (key, item). Stop at a key that is None."""
     best = 0
     best_key = read_number(require_kind(pairs[0][0], kind))

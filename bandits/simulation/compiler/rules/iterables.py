@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import operator
-import sys
 from functools import partial, reduce
 
 from numba import types
@@ -103,8 +102,8 @@ def _sum(iterable: Term, /) -> Term | None:
         return call(kernels.sum_whole_numbers, items)
 
     if is_number(item):
-        if items.family != "ndarray" and sys.version_info >= (3, 12):
-            raise NotCompilable("since Python 3.12, sum() rounds Python's floats otherwise than NumPy's: use np.sum")
+        if items.family != "ndarray":
+            raise NotCompilable("sum() rounds Python's floats otherwise than NumPy's: use np.sum")
         total, is_float = split(call(kernels.sum_numbers, items))
         return branch([is_float], [lambda x: x, lambda x: convert(x, INT)], [total])
 

@@ -13,7 +13,7 @@ import ctypes
 import math
 import random
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -22,8 +22,6 @@ from ....numerics.kernels import kernel
 from .. import numpy_c as c
 from ..kinds import FLOAT, INT
 from ..memory import WORD, load, store
-
-T = TypeVar("T")
 
 GENERATORS = (np.random.Generator, np.random.RandomState, random.Random)
 
@@ -57,7 +55,7 @@ def make_source(generator: object) -> tuple[IntArray, object]:
     return words, generator
 
 
-def draw_in_python(draw: Callable[[Any], T], source: int) -> T:
+def draw_in_python[T](draw: Callable[[Any], T], source: int) -> T:
     """Return ``draw(owner)`` for the owner of a source. A ``RandomState`` borrows the spare normal number."""
     owner: Any = ctypes.py_object.from_address(source + _OWNER).value
     if type(owner) is not np.random.RandomState:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from ....numerics.kernels import kernel
 from ..cases import branch, by_cases
@@ -13,7 +13,6 @@ from ..kinds import NO_AXES, NONE, NUMBERS, ROW, TEXT, UNKNOWN, get_family, is_c
 from ..subset import apply, listed, unwrap
 from ..terms import Term, as_term, call, in_order, make_intrinsic, require, split, stop
 
-T = TypeVar("T")
 Operator = Callable[..., Any]
 
 _EQUALITIES = (operator.eq, operator.ne)
@@ -74,7 +73,7 @@ _is_equal = make_intrinsic(partial(compare, operator.eq))
 
 
 @kernel
-def find_tuple(items: list[T], value: T) -> int:
+def find_tuple[T](items: list[T], value: T) -> int:
     """Return the first position of a tuple, or -1."""
     for position, item in enumerate(items):
         if _is_equal((item, value)):
@@ -83,7 +82,7 @@ def find_tuple(items: list[T], value: T) -> int:
 
 
 @kernel
-def find_best_tuple(keys: list[T], is_maximum: bool) -> int:
+def find_best_tuple[T](keys: list[T], is_maximum: bool) -> int:
     """Return the position of ``max(keys)`` or ``min(keys)``, for at least one key."""
     best = 0
     for i in range(1, len(keys)):
@@ -93,7 +92,7 @@ def find_best_tuple(keys: list[T], is_maximum: bool) -> int:
 
 
 @kernel
-def sort_tuples(keys: list[T], reverse: bool) -> list[int]:
+def sort_tuples[T](keys: list[T], reverse: bool) -> list[int]:
     """Return the order in which ``sorted`` lists some tuples, by a stable merge sort."""
     n = len(keys)
     order = [i for i in range(n)]  # noqa: C416 - it compiles faster

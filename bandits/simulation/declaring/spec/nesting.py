@@ -13,7 +13,7 @@ from ..hints import split_union
 from ..receivers import find_receivers
 from ..values import read_call, to_plain_data
 from .entry import select_entry
-from .fields import S, SpecFields, SpecKind
+from .fields import SpecFields, SpecKind
 from .texts import format_label
 
 INNER = "of"  # the parameter in which a layer, such as multi_agent, takes its environment
@@ -65,7 +65,7 @@ def read_nested_spec(outer: SpecFields, parameter: str, value: Any) -> SpecField
     )
 
 
-def parse_spec(cls: type[S], kind: SpecKind, text: str) -> S | None:
+def parse_spec[S: SpecFields](cls: type[S], kind: SpecKind, text: str) -> S | None:
     """Read a specification such as ``ucb1(c=1)``; return None if the text has another form.
 
     Raises:
@@ -80,7 +80,7 @@ def parse_spec(cls: type[S], kind: SpecKind, text: str) -> S | None:
     return cls(kind, name, parameters)
 
 
-def get_inner_environment(spec: S) -> S | None:
+def get_inner_environment[S: SpecFields](spec: S) -> S | None:
     """Return the environment that a layer wraps; None for any other specification."""
     inner = spec.given.get(INNER)
     if isinstance(inner, type(spec)) and inner.kind == "environment":

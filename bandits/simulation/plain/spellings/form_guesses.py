@@ -85,6 +85,6 @@ def _reads_streams(cls: type, names: Sequence[str]) -> bool:
 def _find_stored_variable(steps: Sequence[dis.Instruction], position: int) -> object:
     """Return the name ``x`` of the assignment ``self.a = x`` that ends at a position."""
     loaded = steps[position - 1].argval
-    if isinstance(loaded, tuple):  # from Python 3.13 on, one instruction loads both variables
+    if isinstance(loaded, tuple):  # one instruction may load both variables
         return loaded[0]
     return steps[position - 2].argval

@@ -149,7 +149,6 @@ def differentiate(function, x, times):
         (0.0, lambda network: torch.vmap(lambda x: network(x[None], 2.0))(Z), 1),
     ],
 )
-@pytest.mark.filterwarnings("ignore:.*torch.jit.script.*:DeprecationWarning")  # of torch's own forward mode
 def test_every_pass_is_counted(scale, use, evaluations):
     network = build_network(scale)
 

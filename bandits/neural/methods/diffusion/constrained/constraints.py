@@ -11,14 +11,14 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 import torch
 from torch import Tensor
 
 from bandits.neural.errors import ConstraintError, ShapeError
 
-Number: TypeAlias = "float | Sequence[float] | Tensor"
+type Number = float | Sequence[float] | Tensor
 
 
 @dataclass(frozen=True, eq=False)
@@ -85,7 +85,7 @@ class Convex:
     build: Callable[[Any], Sequence[Any]]
 
 
-Member: TypeAlias = LinearConstraint | Ball | Convex
+type Member = LinearConstraint | Ball | Convex
 
 
 class System(Protocol):

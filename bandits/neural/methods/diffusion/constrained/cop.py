@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 import torch
 from torch import Tensor
@@ -38,7 +38,7 @@ from ..models.sampler import Restored, check_weights
 from .common import finish_sampling, start_sampling
 from .projection import Constraints
 
-Critic: TypeAlias = Callable[[Tensor], Tensor]  # series (B, ...) -> how real they look (B,)
+type Critic = Callable[[Tensor], Tensor]  # series (B, ...) -> how real they look (B,)
 
 
 def objective(x: Tensor, seeds: Tensor, liked: Tensor, realism: float, away: bool) -> Tensor:

@@ -26,7 +26,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Any, Literal, TypeAlias, get_args
+from typing import Any, Literal, get_args
 
 import torch
 from torch import Tensor
@@ -42,7 +42,7 @@ from .projection import Constraints
 
 MAX_WEIGHT = 1e5  # the authors' cap on the penalty weight
 
-GammaSchedule: TypeAlias = Literal["exp", "linear_k", "quadratic", "from_zero", "hard", "final_only"]
+GammaSchedule = Literal["exp", "linear_k", "quadratic", "from_zero", "hard", "final_only"]
 
 
 def cps(

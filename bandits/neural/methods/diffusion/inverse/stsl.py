@@ -16,7 +16,7 @@ the paper's is constant, ``w = eta``.
 from __future__ import annotations
 
 import math
-from typing import Any, Literal, TypeAlias, get_args
+from typing import Any, Literal, get_args
 
 import torch
 from torch import Tensor
@@ -38,9 +38,9 @@ from ..models.sampler import (
     projector,
 )
 
-Start: TypeAlias = Literal["gaussian", "ddim_forward"]
-TraceMode: TypeAlias = Literal["paper", "small_delta"]
-TraceWeight: TypeAlias = Literal["const", "kappa"]
+Start = Literal["gaussian", "ddim_forward"]
+TraceMode = Literal["paper", "small_delta"]
+TraceWeight = Literal["const", "kappa"]
 
 
 def stsl(

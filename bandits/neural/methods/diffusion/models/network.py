@@ -133,8 +133,8 @@ class Network:
         return eps
 
     def _count(self, samples: Tensor) -> None:
-        unwrap = getattr(torch.func, "debug_unwrap", torch.as_tensor)  # shows the axes that vmap hides, from torch 2.7
-        self.evaluated += unwrap(samples).numel() // math.prod(samples.shape[1:])
+        unwrapped = torch.func.debug_unwrap(samples)  # shows the axes that vmap hides
+        self.evaluated += unwrapped.numel() // math.prod(samples.shape[1:])
         self.after_pass()
 
 

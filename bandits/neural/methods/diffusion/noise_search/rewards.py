@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from bandits.errors import BadParameter, did_you_mean
 from bandits.neural.errors import AdapterError, RangeError, ShapeError
@@ -18,12 +18,11 @@ from ...registration import RegisteredMethod, name_function, register_method
 if TYPE_CHECKING:
     from torch import Tensor
 
-F = TypeVar("F", bound=Callable[..., Any])
 
 _CONFIG = "config.json"  # configuration file of a transformers model
 
 
-def register_reward(function: F) -> F:
+def register_reward[F: Callable[..., Any]](function: F) -> F:
     """Let the trial ``noise_pipeline`` call a function of yours, as ``reward="its_name"``.
 
     The function maps images (n, C, H, W) in [-1, 1] to n numbers, where more is better, and need not be differentiable.
