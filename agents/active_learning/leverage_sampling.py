@@ -31,7 +31,7 @@ __all__ = ["LeverageSampling"]
 MAX_TERMS = 2000
 
 
-@register_agent("leverage_sampling", source="Shimizu et al. (2024)")
+@register_agent("leverage_sampling", source="Shimizu et al. (2024)", version=2)
 class LeverageSampling:
     """Leverage score sampling: active polynomial regression, with samples spread over the pool.
 

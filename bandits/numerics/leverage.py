@@ -20,6 +20,7 @@ import numpy as np
 from .arrays import FloatArray, IntArray
 
 Order = Literal["widest", "in_turn"]
+_ROUNDING = 1e-9  # probabilities this close to 1 count as 1, for their last digits depend on LAPACK
 
 
 def polynomials(points: FloatArray, degree: int) -> FloatArray:
@@ -97,7 +98,7 @@ def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:
         """Return the surviving item of a branch, and the probability that the item carries on."""
         if len(items) == 1:
             item = int(items[0])
-            if p[item] < 1.0:
+            if p[item] < 1.0 - _ROUNDING:
                 return item, float(p[item])
             sample.append(item)
             return item, 0.0
@@ -109,6 +110,9 @@ def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:
             return b, pb
         if pb <= 0.0:
             return a, pa
+        if abs(pa + pb - 1.0) <= _ROUNDING:  # as in the last duel
+            sample.append(a if next(draws) < pa else b)
+            return a, 0.0
         if pa + pb < 1.0:
             winner = a if next(draws) < pa / (pa + pb) else b
             return winner, pa + pb

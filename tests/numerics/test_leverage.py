@@ -26,6 +26,18 @@ def test_pivotal_sampling_matches_enumerated_probabilities():
         assert abs(counts[items] / n - probability) < 4.5 * standard_error
 
 
+@pytest.mark.parametrize("count", [10, 16, 36])
+def test_last_digits_of_the_probabilities_do_not_change_the_sample(count):
+    """On a grid, symmetric branches add up to whole numbers. The root always does."""
+    points = np.indices((8, 8)).reshape(2, -1).T.astype(float)
+    p, order = chances(leverages(polynomials(points, 2)), count), tree_order(points)
+
+    for uniforms in np.random.default_rng(0).random((20, 64)):
+        low, high = (pivotal(p * factor, order, uniforms).tolist() for factor in (1 - 1e-14, 1 + 1e-14))
+        assert low == high
+        assert len(set(low)) == count
+
+
 def test_volume_sampling_is_proportional_to_squared_determinants():
     """Over all 35 sets of three rows of a 7 x 3 matrix, P(S) is det(X_S)^2 over their sum. 8,000 draws."""
     rng = np.random.default_rng(1)

@@ -36,6 +36,7 @@ LAST_RELEASES: dict[str, dict[str, dict[int, str]]] = {
         "isolated_ucb": {1: "0.8.0"},
         "kernel_ts": {1: "0.19.0"},
         "kernel_ucb": {1: "0.19.0"},
+        "leverage_sampling": {1: "0.19.0"},
         "lin_ts_auto": {1: "0.3.0", 2: "0.19.0"},
         "linucb_auto": {1: "0.3.0", 2: "0.4.0", 3: "0.5.0", 4: "0.10.0", 5: "0.19.0"},
         "lp_thompson": {1: "0.3.0", 2: "0.4.0"},
