@@ -46,6 +46,7 @@ from bandits.numerics.capture import interpret_if, launch
 from bandits.numerics.kernels import inline, kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.system.signatures import read_signature
 
 from ._index import IndexPolicy, Tie, add_reward
 from ._policy import has_nan, refuse_nan_index
@@ -131,7 +132,7 @@ class FormulaPolicy(IndexPolicy):
         if hasattr(cls, "_loops") and _sources.get(cls._loops[0]) == source:
             return
 
-        arguments = inspect.signature(cls.formula).parameters
+        arguments = read_signature(cls.formula).parameters
         cls._own = [name for name, p in arguments.items() if p.kind is p.KEYWORD_ONLY]
         cls._asks = [name for name in arguments if name not in cls._own]
         if unknown := sorted(set(cls._asks) - set(FORMULA_INPUTS)):
@@ -216,7 +217,7 @@ class FormulaPolicy(IndexPolicy):
 
 def _build_agent_class(formula: Formula, unplayed: bool, unit_interval: bool) -> type[FormulaPolicy]:
     """Build the class of an agent that plays by the formula, with the formula's parameters as keywords."""
-    keywords = {name: p for name, p in inspect.signature(formula).parameters.items() if p.kind is p.KEYWORD_ONLY}
+    keywords = {name: p for name, p in read_signature(formula).parameters.items() if p.kind is p.KEYWORD_ONLY}
 
     def __init__(self: FormulaPolicy, problem: Problem, streams: Streams, *, tie: Tie = "first", **given: Any) -> None:
         if unit_interval:
@@ -227,8 +228,8 @@ def _build_agent_class(formula: Formula, unplayed: bool, unit_interval: bool) ->
             warn_of_unknown_scale(problem, self, "declare the problem's reward_range or noise_sd")
         self._unplayed = 0 if unplayed else 1
 
-    positional = [p for name, p in inspect.signature(__init__).parameters.items() if name not in ("tie", "given")]
-    tie = inspect.signature(__init__).parameters["tie"]
+    positional = [p for name, p in read_signature(__init__).parameters.items() if name not in ("tie", "given")]
+    tie = read_signature(__init__).parameters["tie"]
     __init__.__signature__ = inspect.Signature([*positional, *keywords.values(), tie])  # type: ignore[attr-defined]  # for inspect
     __init__.__annotations__ = {**typing.get_type_hints(formula), **typing.get_type_hints(__init__)}
 

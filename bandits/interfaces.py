@@ -25,6 +25,7 @@ from .fast_paths import is_built_in
 from .numerics.arrays import BoolArray
 from .numerics.streams import Streams
 from .protocol import Bound, Feedback, FloatArray, IntArray, Problem, RoundKernels, method
+from .system.signatures import read_signature
 
 __all__ = [
     "SupportsActiveArms",
@@ -136,8 +137,8 @@ def _find_mismatch(
     protocol_method: Callable[..., Any], function: Callable[..., Any], takes_self: bool, code: object
 ) -> tuple[str, str] | None:
     """Return the expected and actual parameters as texts; None if they fit. ``code`` keys the cache for reloads."""
-    expected = [name for name in inspect.signature(protocol_method).parameters if name != "self"]
-    signature = inspect.signature(partial(function, None) if takes_self else function, follow_wrapped=False)
+    expected = [name for name in read_signature(protocol_method).parameters if name != "self"]
+    signature = read_signature(partial(function, None) if takes_self else function, follow_wrapped=False)
     mismatch = ", ".join(expected), ", ".join(signature.parameters)
     try:
         bound = signature.bind(*expected)

@@ -15,6 +15,7 @@ import logging
 import random
 import re
 import sys
+from annotationlib import ForwardRef
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from functools import cached_property
@@ -54,6 +55,7 @@ _IGNORED_ATTRIBUTES = frozenset(
     {"__module__", "__doc__", "__firstlineno__", "__annotations__", "__slotnames__", "_abc_impl"}
     | {"__name__", "__file__", "__path__", "__package__", "__spec__", "__loader__", "__cached__", "__builtins__"}
     | {"__warningregistry__", "__dict__", "__weakref__"}
+    | {"__annotate__", "__annotate_func__", "__annotations_cache__", "__conditional_annotations__"}
 )
 
 
@@ -206,6 +208,8 @@ class _Hasher:
             return self._expand_module(value)
         if isinstance(value, Compiled):
             return [value.py_func, value.options]
+        if isinstance(value, ForwardRef):  # such as the type of a dataclass's field, which holds its module's globals
+            return [value.__forward_arg__]
         if isinstance(value, property):
             return [value.fget, value.fset]
         if isinstance(value, cached_property):

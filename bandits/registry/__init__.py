@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from ..errors import BadParameter, PluginError, UnknownName, with_user_line
 from ..errors.doubts import add_doubt
+from ..system.signatures import read_signature
 from ..text.search import suggest
 
 if TYPE_CHECKING:
@@ -391,7 +392,7 @@ class LaterParameter(inspect.Parameter):
 
 def mark_later_parameter(constructor: Any, name: str) -> None:
     """Mark a new parameter of a constructor. A subclass's own parameter of that name stays an ordinary parameter."""
-    signature = inspect.signature(constructor)
+    signature = read_signature(constructor)
     plain = signature.parameters[name]
     marked = LaterParameter(name, plain.kind, default=plain.default, annotation=plain.annotation)
     constructor.__signature__ = signature.replace(parameters=[*{**signature.parameters, name: marked}.values()])

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Any, Literal, get_args
 
 from ..errors import BadParameter
+from ..system.signatures import read_signature
 from ..text.search import suggest
 
 AssumptionName = Literal[
@@ -85,7 +85,7 @@ def read_assumptions(assumes: Sequence[AssumptionName | Assumption], target: Any
     for assumption in assumptions:
         advised = assumption.tune if isinstance(assumption.tune, Mapping) else ()
         for name in (*assumption.exemptions, *advised):
-            if not callable(name) and name not in inspect.signature(target).parameters:
+            if not callable(name) and name not in read_signature(target).parameters:
                 raise BadParameter(
                     f"the assumption '{assumption.name}' names the parameter {name!r}, which the agent does not have: "
                     "name a parameter of its constructor"

@@ -7,6 +7,8 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+from ..system.signatures import read_signature
+
 _ARGS_HEADING = "\n\nArgs:\n"
 _BEFORE_ENTRY = r"\n(?= {4}\S)"  # an entry under "Args" is indented by four spaces, and its further lines by more
 
@@ -28,7 +30,7 @@ def inherit_descriptions(cls: type) -> None:
 
 def list_keyword_parameters(function: Callable[..., Any]) -> list[inspect.Parameter]:
     """Return the keyword-only parameters of a function or class."""
-    parameters = inspect.signature(function).parameters.values()
+    parameters = read_signature(function).parameters.values()
     return [parameter for parameter in parameters if parameter.kind is parameter.KEYWORD_ONLY]
 
 

@@ -25,7 +25,6 @@ References:
 
 from __future__ import annotations
 
-import inspect
 import math
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Literal
@@ -38,6 +37,7 @@ from bandits.numerics.capture import launch
 from bandits.numerics.kernels import FEW_LANES, argmax, exp, inner_products, inverse_root, kernel
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Context, FloatArray, IntArray, Problem
+from bandits.system.signatures import read_signature
 
 from .._base import warn_if_set
 from .._labels import Axes, resolve_labels
@@ -158,7 +158,7 @@ class Linear(Arms):
         """Keep a subclass's own parameter ``support`` or ``correlation`` in the keys of its cells."""
         super().__init_subclass__(**options)
         if "__init__" in vars(cls) and "later_parameters" not in vars(cls):
-            own_names = {*inspect.signature(cls.__init__).parameters} & {*Linear.later_parameters}
+            own_names = {*read_signature(cls.__init__).parameters} & {*Linear.later_parameters}
             cls.later_parameters = tuple(name for name in cls.later_parameters if name not in own_names)
 
     def _describe_context(self, rows: FloatArray | None, parameter_norm: float | None) -> Context:

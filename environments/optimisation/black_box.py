@@ -23,6 +23,7 @@ from bandits import checks, register_environment
 from bandits.errors import BadParameter
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.system.signatures import read_signature
 
 from .._base import BaseEnvironment
 
@@ -189,7 +190,7 @@ def register_function(name: str, **box: tuple[float, float]) -> Callable[[Callab
 
     def decorate(function: Callable[..., float]) -> Callable[..., float]:
         try:
-            inspect.signature(function).bind(**box)
+            read_signature(function).bind(**box)
         except TypeError as error:
             raise BadParameter(f"the arguments of {function.__name__}() do not match its bounds: {error}") from error
 

@@ -7,8 +7,6 @@ user draws a reward of its own, which replaces the played arm's outcome.
 
 from __future__ import annotations
 
-import inspect
-
 import numpy as np
 
 from bandits.errors.doubts import add_doubt
@@ -17,6 +15,7 @@ from bandits.protocol import Environment, Feedback, FloatArray, IntArray, method
 from bandits.simulation.memo import memoised
 from bandits.simulation.plain.environment import PlainEnvironment
 from bandits.simulation.specs import Spec
+from bandits.system.signatures import read_signature
 
 
 class InnerStep:
@@ -52,7 +51,7 @@ class InnerStep:
         if isinstance(self._inner, PlainEnvironment):
             self._inner.keeps_default_reward = False
             return not self._inner.step_may_draw
-        return "reward" in inspect.signature(self._inner.step).parameters
+        return "reward" in read_signature(self._inner.step).parameters
 
     def play(self, t: int, action: IntArray, rewards: FloatArray) -> Feedback:
         """Play round t, whose outcomes are ``rewards`` (K, B)."""

@@ -58,7 +58,7 @@ class Agent(Base):
 
 def compute_digest(text: str) -> str | None:
     namespace = {"__name__": __name__}
-    exec(text, namespace)
+    exec(compile(text, "<string>", "exec", dont_inherit=True), namespace)  # with deferred annotations, not texts
     return fingerprint(namespace["Agent"]).digest
 
 

@@ -31,6 +31,7 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import did_you_mean, in_one_line
+from bandits.system.signatures import read_signature
 from bandits.text.installing import import_optional
 
 MAX_CHARACTERS = 100_000
@@ -220,7 +221,7 @@ def check_call(name: str, target: Any, arguments: list[Any], keywords: Mapping[s
     if not isinstance(target, type) and name != "make_pipeline":
         raise ValueError(f"oracle may not call {name}: pass it on without brackets, as in SelectKBest(f_regression)")
 
-    signature = inspect.signature(target)
+    signature = read_signature(target)
     parameters = dict(signature.bind_partial(*arguments).arguments) | dict(keywords)
     free_names = _list_free_names(target, list(_walk_estimators(parameters)))
     for parameter, value in parameters.items():
@@ -283,7 +284,7 @@ def _list_free_names(target: Any, parts: list[Any]) -> set[str]:
         for parameter in _list_declared_parameters(origin)
     ]
 
-    names = set(inspect.signature(target).parameters)
+    names = set(read_signature(target).parameters)
     if all(parameter.kind != parameter.VAR_KEYWORD for parameter in library_parameters):  # **kwargs takes any name
         names.update(key for part in parts for key in part.get_params())
     return names - {parameter.name for parameter in library_parameters}
@@ -311,4 +312,4 @@ def _list_declared_parameters(target: Any) -> tuple[inspect.Parameter, ...]:
     """Return the parameters of a function, or of a constructor that a class does not inherit."""
     if isinstance(target, type) and "__init__" not in vars(target):
         return ()
-    return tuple(inspect.signature(target).parameters.values())
+    return tuple(read_signature(target).parameters.values())

@@ -15,6 +15,7 @@ from typing import Any
 import numpy as np
 
 from bandits.simulation.declaring.values import parse
+from bandits.system.signatures import read_signature
 from bandits.text.installing import import_optional
 
 from . import allowed as _allowed
@@ -147,7 +148,7 @@ def _as_call(value: Any) -> tuple[str, list[Any], dict[str, Any]]:
 
 def _find_changed_parameters(value: Any) -> dict[str, Any]:
     """Return the parameters of an estimator, kernel or splitter that are not its defaults."""
-    defaults = {name: parameter.default for name, parameter in inspect.signature(type(value)).parameters.items()}
+    defaults = {name: parameter.default for name, parameter in read_signature(type(value)).parameters.items()}
     if hasattr(value, "get_params"):
         parameters = value.get_params(deep=False)
     else:

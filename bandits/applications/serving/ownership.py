@@ -6,6 +6,7 @@ name. A base class lists in ``_user_state`` the private attributes that hold the
 
 from __future__ import annotations
 
+from annotationlib import Format, get_annotations
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 from functools import lru_cache
@@ -132,7 +133,7 @@ def _read_class(cls: type) -> _ClassCode:
         if base is not cls and base.__module__ in ("builtins", "abc", "typing"):
             continue
         declared = package if is_package_code(base) else user
-        declared.update(vars(base), getattr(base, "__annotations__", ()))
+        declared.update(vars(base), get_annotations(base, format=Format.FORWARDREF))
         for name, member in vars(base).items():
             for function in list_functions(member):
                 names = list_names(function.__code__)

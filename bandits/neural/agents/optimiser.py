@@ -9,7 +9,6 @@ A *stack* is one weight tensor of all B replications, with shape (B, ...).
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -21,6 +20,7 @@ from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 from ... import checks
 from ...errors import BadParameter
 from ...simulation.checking.used_names import list_functions
+from ...system.signatures import read_signature
 from ..devices import skip_capture_check
 from ..errors import NumericalError, ShapeError
 from ..randomness import randomness_kept, seed_everything
@@ -371,7 +371,7 @@ def _find_layout(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], st
     Raises:
         BadParameter: The optimiser's step needs a closure.
     """
-    closure = inspect.signature(optimiser.step).parameters.get("closure")
+    closure = read_signature(optimiser.step).parameters.get("closure")
     if closure is not None and closure.default is closure.empty:
         raise BadParameter(f"{type(optimiser).__name__} needs a closure, which a step lacks: use Adam or SGD")
 

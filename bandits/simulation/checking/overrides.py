@@ -13,6 +13,7 @@ from ... import interfaces
 from ...errors import BadParameter
 from ...fast_paths import is_built_in
 from ...protocol import method
+from ...system.signatures import read_signature
 from .used_names import can_return_value, is_package_code, list_functions, list_names
 
 # The methods that the engine calls. `index` is left out: only figures call it directly, which changes no result.
@@ -76,7 +77,7 @@ def _can_replace(member: object, hook: str) -> bool:
     """Return whether a member has the form of a hook, unlike a property, or a query such as ``updates()``."""
     if isinstance(member, property | cached_property):
         return False
-    is_query = isinstance(member, FunctionType) and len(inspect.signature(member).parameters) == 1
+    is_query = isinstance(member, FunctionType) and len(read_signature(member).parameters) == 1
     return not (hook == "update" and is_query and can_return_value(member))
 
 

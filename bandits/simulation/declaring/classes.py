@@ -10,6 +10,7 @@ from functools import cache
 from types import FunctionType
 from typing import Any
 
+from ...system.signatures import read_signature
 from ..memo import memoised
 from .hints import split_union
 
@@ -40,7 +41,7 @@ def _is_built_in(target: object) -> bool:
 
 
 def _read_keywords(target: Any) -> dict[str, inspect.Parameter]:
-    return {p.name: p for p in inspect.signature(target).parameters.values() if p.kind is p.KEYWORD_ONLY}
+    return {p.name: p for p in read_signature(target).parameters.values() if p.kind is p.KEYWORD_ONLY}
 
 
 _read_built_in_keywords = cache(_read_keywords)
@@ -115,7 +116,7 @@ _list_hinted_built_in = cache(_list_hinted)
 def advise_on_constructor(kind: str, target: Any, arguments: Sequence[Any], parameters: Mapping[str, Any]) -> str:
     """Return the end of an error message that states the required signature; empty if the arguments fit."""
     try:
-        inspect.signature(target).bind(*arguments, **parameters)
+        read_signature(target).bind(*arguments, **parameters)
     except TypeError:
         leading_arguments = {"agent": "problem, streams, *, ", "environment": "streams, *, ", "trial": "*, "}[kind]
         hint = ""

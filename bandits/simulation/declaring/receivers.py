@@ -16,6 +16,7 @@ from typing import Any, Literal, NamedTuple
 
 from ...interfaces import SupportsResolve, supports
 from ...registry import Entry
+from ...system.signatures import read_signature
 from .classes import read_type_hints
 from .hints import split_union
 
@@ -110,7 +111,7 @@ def find_receivers(target: Any, name: str) -> list[Receiver]:
         is_checked = name in read_type_hints(target.target)
         target = target.user_class
     try:
-        parameter = inspect.signature(target).parameters[name]
+        parameter = read_signature(target).parameters[name]
     except KeyError, TypeError, ValueError:
         return []
 

@@ -10,6 +10,7 @@ from typing import Any
 from ...fast_paths import is_built_in
 from ...protocol import method
 from ...registry import list_loaded_entries
+from ...system.signatures import read_signature
 from ..checking.used_names import is_package_code
 from .calls import find_method, find_parameter, list_positional_names, takes_unnamed
 from .messaging import can_send
@@ -64,7 +65,7 @@ def accepts_arguments(function: Any, arguments: Sequence[str]) -> bool:
     """Return whether a function can be called with these positional arguments."""
     try:
         with suppress(ValueError):  # compiled, without a signature
-            inspect.signature(function).bind(*arguments)
+            read_signature(function).bind(*arguments)
     except TypeError:
         return False
     return True

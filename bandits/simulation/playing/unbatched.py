@@ -14,6 +14,7 @@ from ...errors import BadParameter, UnsupportedProblem
 from ...numerics.streams import Streams
 from ...protocol import Agent, Environment, Problem, method
 from ...registry import lookup
+from ...system.signatures import read_signature
 from ..checking.observation_checks import check_noise_matrix
 from ..declaring.classes import SUBCLASS_REMEDY
 from ..plain.forms import accepts_arguments, has_plain_methods
@@ -34,7 +35,7 @@ def build_batched_environment(spec: Spec, streams: Streams) -> Environment:
         environment: Environment = spec.build(streams)
     except BadParameter as error:
         entry = lookup("environment", spec.name)
-        if error.__cause__ is None or "streams" in inspect.signature(entry.target).parameters:
+        if error.__cause__ is None or "streams" in read_signature(entry.target).parameters:
             raise
         if inspect.isfunction(entry.target):
             raise BadParameter(f"environment {spec.label} is a function without streams. {_FUNCTION_REMEDY}") from error

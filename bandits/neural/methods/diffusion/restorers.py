@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -12,6 +11,7 @@ from bandits import checks
 from bandits.errors import BadParameter
 from bandits.registry import find, lookup
 
+from ....system.signatures import read_signature
 from ..registration import (
     LazyFunction,
     RegisteredMethod,
@@ -54,14 +54,14 @@ class Restorer(RegisteredMethod):
     @property
     def takes_steps(self) -> bool:
         """Whether the solver accepts the study's number of steps."""
-        return self.takes_sampler or "steps" in inspect.signature(self.function).parameters
+        return self.takes_sampler or "steps" in read_signature(self.function).parameters
 
     @property
     def takes_offset(self) -> bool:
         """Whether the solver gets a scheduler's offset. On pixels, ``**options`` may be meant for another library."""
         if self.built_in or self.needs == "latents":
             return self.takes_sampler
-        return self.takes_sampler and "sampler" in inspect.signature(self.function).parameters
+        return self.takes_sampler and "sampler" in read_signature(self.function).parameters
 
     def starts_from_noise(self, options: Mapping[str, Any]) -> bool:
         """Return whether the solver runs the study's sampler from pure noise.
@@ -107,7 +107,7 @@ def register_restorer[F: Callable[..., Any]](function: F) -> F:
     needs: Needs
     if accepts_arguments(function, 5):
         needs = "pixels"
-    elif accepts_arguments(function, 6) and "steps" not in list(inspect.signature(function).parameters)[:6]:
+    elif accepts_arguments(function, 6) and "steps" not in list(read_signature(function).parameters)[:6]:
         needs = "latents"
     else:
         raise BadParameter(

@@ -14,6 +14,7 @@ from bandits import checks
 from bandits.errors import BadParameter, did_you_mean
 from bandits.neural.devices import need_packages
 
+from ....system.signatures import read_signature
 from ..registration import (
     LazyFunction,
     LibraryMethod,
@@ -111,7 +112,7 @@ def find_scheduler_class(name: str) -> Any:
 
     is_suitable = name.endswith("Scheduler") and "Inverse" not in name and "CogVideo" not in name
     cls = getattr(diffusers, name, None) if is_suitable else None
-    return cls if cls and {"trained_betas", "prediction_type"} <= {*inspect.signature(cls).parameters} else None
+    return cls if cls and {"trained_betas", "prediction_type"} <= {*read_signature(cls).parameters} else None
 
 
 def check_scheduler_options(name: str, options: Mapping[str, Any]) -> None:
@@ -132,7 +133,7 @@ def check_scheduler_options(name: str, options: Mapping[str, Any]) -> None:
 def _read_scheduler_options(name: str) -> dict[str, inspect.Parameter]:
     if (cls := find_scheduler_class(name)) is None:
         raise BadParameter(f"expected a scheduler of diffusers for a model of noise, such as DDIMScheduler, got {name}")
-    parameters = {**inspect.signature(cls.step).parameters, **inspect.signature(cls).parameters}
+    parameters = {**read_signature(cls.step).parameters, **read_signature(cls).parameters}
     return {key: value for key, value in parameters.items() if key not in _FILLED and not _OF_MODEL.fullmatch(key)}
 
 

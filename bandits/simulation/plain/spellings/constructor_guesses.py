@@ -12,6 +12,7 @@ from itertools import pairwise
 from tokenize import TokenError
 from typing import Any, NamedTuple
 
+from ....system.signatures import read_signature
 from ..calls import (
     format_signature,
     is_required,
@@ -121,7 +122,7 @@ def _list_inherited_parameters(
     inherited: list[Parameter] = []
     constructors = [vars(cls)["__init__"] for cls in getattr(make, "__mro__", ()) if "__init__" in vars(cls)]
     for constructor, base_constructor in pairwise(filter(inspect.isfunction, constructors)):
-        if not inspect.getfullargspec(constructor).varkw:
+        if not any(p.kind is p.VAR_KEYWORD for p in read_signature(constructor).parameters.values()):
             break
         known = [*declared, *inherited]
         assigned_roles = _assign_by_name(known, available_roles).values()

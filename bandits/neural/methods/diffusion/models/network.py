@@ -6,7 +6,6 @@ Samplers use the coordinates of Karras et al. (2022): ``x = clean + sigma eps``,
 
 from __future__ import annotations
 
-import inspect
 import math
 import warnings
 from collections.abc import Callable, Mapping
@@ -22,6 +21,7 @@ from bandits.errors.doubts import add_doubt
 from bandits.neural.errors import ScheduleError, ShapeError
 from bandits.neural.pipelines.schedule import Schedule, respace
 
+from .....system.signatures import read_signature
 from ..samplers import SPACINGS, check_scheduler_options, find_scheduler_class
 from .interfaces import EpsModel
 
@@ -196,7 +196,7 @@ def guide_plainly(network: Network, z: Tensor, noise: Any, *, calls: int) -> Ten
 
 
 def _select_arguments(function: Callable[..., Any], arguments: Mapping[str, Any]) -> dict[str, Any]:
-    return {name: arguments[name] for name in inspect.signature(function).parameters if name in arguments}
+    return {name: arguments[name] for name in read_signature(function).parameters if name in arguments}
 
 
 def _build_scheduler(name: str, network: Network, options: Mapping[str, Any]) -> Any:
