@@ -60,7 +60,6 @@ OPERANDS = {
     "a variable as strict": ["list(zip(v, w, strict=p))"],
     "a dict or set with keys of type": ["{p: x}", "{x: y}", "len({x})"],
     "only before None, True and False": ["x is y"],
-    "rounds Python's floats otherwise": ["sum(xs)"],
 }
 SYNTAX = {
     "define this name": ["undefined"],

@@ -5,6 +5,7 @@ import math
 import random
 import sys
 import warnings
+from collections import deque
 
 import numpy as np
 import published_styles
@@ -524,6 +525,20 @@ def test_sum_of_floats_plays_in_python_because_python_compensates_its_rounding()
     notes = compare_with_python(lambda register: (COINS, register(SumOfFloats)))
 
     assert ["use np.sum" in note for note in notes] == [True]
+
+
+class SumOfClicks(Rotation):
+    def __init__(self, n_arms):
+        super().__init__(n_arms)
+        self.latest = deque(maxlen=10)
+
+    def update(self, arm, reward):
+        self.latest.append(float(reward))
+        self.arm = int(sum(self.latest)) % self.n_arms
+
+
+def test_sum_of_floats_that_needs_no_rounding_is_compiled():
+    assert compare_with_python(lambda register: (COINS, register(SumOfClicks))) == []
 
 
 class OwnSort(Rotation):

@@ -165,12 +165,22 @@ def sum_whole_numbers(items: Iterable[int]) -> float:
 
 
 @kernel
-def sum_numbers(items: Iterable[float]) -> tuple[float, bool]:
-    """Return ``sum(items)`` as a float, and whether the sum is a float in Python, too."""
+def sum_numbers(items: Iterable[float], are_numpy: bool) -> tuple[float, bool]:
+    """Return ``sum(items)`` as a float, and whether the sum is a float in Python, too.
+
+    Python compensates the rounding of its own floats, but not of NumPy's. Both give the same bits if only the last
+    addition rounds, as for rewards of 0 and 1. Otherwise the code stops, unless the items are known to be NumPy's.
+    """
     total = 0.0
     has_float = False
+    has_rounded = False
     for item in items:
-        total += read_number(item)
+        if has_rounded and not are_numpy:
+            raise ValueError("a sum() whose rounding depends on whether its floats are NumPy's: use np.sum on a list")
+        previous = total
+        number = read_number(item)
+        total += number
+        has_rounded = np.isfinite(total) and (total - previous != number or total - number != previous)
         has_float |= has_kind(item, FLOAT)
         if not has_float:
             check_whole(total)

@@ -102,9 +102,7 @@ def _sum(iterable: Term, /) -> Term | None:
         return call(kernels.sum_whole_numbers, items)
 
     if is_number(item):
-        if items.family != "ndarray":
-            raise NotCompilable("sum() rounds Python's floats otherwise than NumPy's: use np.sum")
-        total, is_float = split(call(kernels.sum_numbers, items))
+        total, is_float = split(call(kernels.sum_numbers, items, items.family == "ndarray"))
         return branch([is_float], [lambda x: x, lambda x: convert(x, INT)], [total])
 
     if isinstance(item, types.Array) and item.dtype != BOOL:
