@@ -97,7 +97,7 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike | FeedbackGraph, kind: Kind =
         kind: "lp" for the linear program, "graves_lai" for the exact constant.
 
     Raises:
-        ValueError: A shape or an entry is wrong.
+        ValueError: A shape or an entry is wrong, or sigma has only zeros and ones, like an adjacency matrix.
     """
     _check_kind(kind)
     means, sigma = align({"means": means, "sigma": sigma}, {"means": "arm", "sigma": "arm arm"}).values.values()
@@ -107,6 +107,12 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike | FeedbackGraph, kind: Kind =
         if len(sd) != mean.size:
             raise ValueError(
                 f"sigma has shape {sd.shape}, expected ({mean.size}, {mean.size}): there are {mean.size} means"
+            )
+        if sd.any() and not sd.all() and np.isin(sd, (0, 1)).all():  # agents pass other zeros during play
+            raise BadParameter(
+                "sigma has only zeros and ones, like an adjacency matrix, but 0 means an observation without noise. "
+                "Write inf where nothing is observed. If the zeros are meant, pass FeedbackGraph.of_matrix(sigma), "
+                "from bandits.feedback_graph"
             )
         sigma = FeedbackGraph.of_matrix(sd)
     return graph_bound(mean, [sigma], kind)

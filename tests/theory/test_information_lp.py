@@ -19,6 +19,7 @@ from information_programs import (
 )
 from scipy.optimize import linprog
 
+from bandits.feedback_graph import FeedbackGraph
 from bandits.theory import covering
 from bandits.theory.information_lp import lower_bound, precisions
 
@@ -372,7 +373,16 @@ def test_highs_failure_falls_back_to_rational_arithmetic(monkeypatch):
         assert bound.solver == "rational"
 
 
-@pytest.mark.parametrize("sigma", [[[1.0, 0.0, 1.0]] * 3, [[1.0, 0.0], [1.0, 1.0]]], ids=["exact arm", "submatrix"])
+@pytest.mark.parametrize("sigma", [[[0.5, 0.0, 0.5]] * 3, [[2.0, 0.0], [1.0, 1.0]]], ids=["exact arm", "submatrix"])
 def test_zeros_without_an_infinite_entry_are_exact_observations(sigma):
     """Agents pass such matrices during play: the best arm observes every arm, so exploration is free."""
     assert lower_bound([1.0, 0.5, 0.2][: len(sigma)], sigma).value == 0.0
+
+
+@pytest.mark.parametrize("adjacency", [np.eye(2), np.eye(2, dtype=bool), [[1, 0], [0, 1]]])
+def test_adjacency_matrix_as_sigma_is_refused_and_both_remedies_work(adjacency):
+    with pytest.raises(ValueError, match="like an adjacency matrix"):
+        lower_bound([1.0, 0.5], adjacency)
+
+    assert lower_bound([1.0, 0.5], np.where(adjacency, 1.0, np.inf)).value == pytest.approx(4.0)
+    assert lower_bound([1.0, 0.5], FeedbackGraph.of_matrix(adjacency)).value == 0.0
