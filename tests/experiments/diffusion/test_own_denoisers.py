@@ -7,6 +7,7 @@ import torch
 from torch import nn
 
 from bandits import trial
+from bandits.errors import PlayError
 from bandits.neural.batch import Batch
 from bandits.neural.methods.diffusion.models.network import run_scheduler
 from bandits.neural.plugins import register_denoiser, register_metric, register_sampler
@@ -95,16 +96,32 @@ def test_denoiser_trains_on_first_use(prepare, has_set_up):
     assert sizes == [16] * (4 + has_set_up)
 
 
-def test_training_that_was_not_foreseen_gets_a_warning():
+def test_interrupted_training_that_is_skipped_is_refused():
     trainer = Trainer()
 
     def late(x, sigma):
         return 0 * x if sigma[0] > 20 else trainer.predict().expand_as(x)
 
-    with pytest.warns(UserWarning, match="may be untrained") as caught:
-        sample_centres(late)
+    for _ in range(2):  # the network stays untrained
+        with pytest.raises(PlayError, match="train the network at the top of your file"):
+            sample_centres(late)
 
-    assert len(caught) == 3, "also in the second replication"
+
+def test_interrupted_training_that_begins_again_gives_the_trained_result():
+    trainer = Trainer()
+
+    def late(x, sigma):
+        if sigma[0] > 20:
+            return 0 * x
+        if not trainer.has_started:
+            trainer.fit()
+            trainer.has_started = True
+        return trainer.network(ONE).expand_as(x)
+
+    def trained(x, sigma):
+        return 0 * x if sigma[0] > 20 else torch.full_like(x, TARGET)
+
+    assert sample_centres(late) == pytest.approx(sample_centres(trained), abs=0.01)
 
 
 def test_error_of_a_denoiser_is_not_swallowed():
