@@ -15,9 +15,15 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-# Some programs write Inf and -NaN, which Python does not read. The first branch skips the texts.
-_OTHER_NUMBER = re.compile(rb'"(?:[^"\\]|\\.)*"|Inf\b|-NaN')
-_PYTHON_NUMBERS = {b"Inf": b"Infinity", b"-NaN": b"NaN"}
+# The group is a number that JSON lacks. The part before the group skips texts and all other values.
+_UP_TO_SPECIAL_NUMBER = re.compile(rb'(?:[^"IN-]++|"(?:[^"\\]++|\\.)*+"|-(?![IN]))*+(-?Inf(?:inity)?|-?NaN)')
+_PYTHON_SPELLINGS = {b"Inf": b"Infinity", b"-Inf": b"-Infinity", b"-NaN": b"NaN"}
+# Arrow reads only finite numbers, so these stand in for the others while it parses. No measurement has such a value.
+_STAND_INS = {
+    b"Infinity": b"1.7976931348603e308",
+    b"-Infinity": b"-1.7976931348603e308",
+    b"NaN": b"1.7976931348602e308",
+}
 _VALUE_START = re.compile(r"[^\s\ufeff]")
 
 
@@ -37,13 +43,13 @@ def read_json_table(content: bytes, *, verbatim: bool = False, whole: bool = Fal
     from pyarrow import ArrowInvalid
 
     options = {"parse_int": str, "parse_float": str} if verbatim else {}
-    if re.search(rb"Inf\b", content) or b"-NaN" in content:
-        content = _OTHER_NUMBER.sub(lambda match: _PYTHON_NUMBERS.get(match[0], match[0]), content)
+    if re.search(rb"Inf\s*[,\]}]", content) or b"-NaN" in content:
+        content = _respell_numbers(content, _PYTHON_SPELLINGS)
     try:
         data = _parse_json(content, 1, options)
     except _SeveralValues:
         if not (whole or verbatim):
-            with suppress(ArrowInvalid):  # such as NaN, a line with null, or a column that mixes words and numbers
+            with suppress(ArrowInvalid):  # such as a line with null, or a column that mixes words and numbers
                 return _read_json_lines(content), []
         data = [*_parse_json_records(content.decode(errors="replace"), options)]
 
@@ -64,6 +70,16 @@ def read_json_table(content: bytes, *, verbatim: bool = False, whole: bool = Fal
     if not all(isinstance(record, dict) for record in data):
         raise ValueError('its list holds other things than records: write each row as {"name": value, ...}')
     return pd.DataFrame(data, dtype=object) if whole else pd.json_normalize(data), remarks
+
+
+def _respell_numbers(content: bytes, spellings: dict[bytes, bytes]) -> bytes:
+    """Replace the spellings of NaN and infinity outside texts."""
+    parts = []
+    end = 0
+    while match := _UP_TO_SPECIAL_NUMBER.match(content, end):
+        parts += [content[end : match.start(1)], spellings.get(match[1], match[1])]
+        end = match.end()
+    return b"".join([*parts, content[end:]])
 
 
 def _parse_json(text: bytes, first_line: int, options: dict[str, Any]) -> Any:
@@ -107,8 +123,32 @@ def _read_json_lines(content: bytes) -> pd.DataFrame:
             return pa.struct(convert_fields(kind))
         return pa.string() if pa.types.is_timestamp(kind) else kind
 
+    has_stand_ins = any(word in content for word in _STAND_INS)
+    if has_stand_ins:
+        content = _respell_numbers(content, _STAND_INS)
+
     table = read_json(pa.BufferReader(content))
     schema = pa.schema(convert_fields(table.schema))
     if schema != table.schema:
         table = read_json(pa.BufferReader(content), parse_options=ParseOptions(explicit_schema=schema))
+    if has_stand_ins:
+        table = pa.Table.from_batches(
+            pa.RecordBatch.from_struct_array(_restore_numbers(batch.to_struct_array())) for batch in table.to_batches()
+        )
     return table.flatten().to_pandas()
+
+
+def _restore_numbers(array: Any) -> Any:
+    """Return an Arrow array with NaN and infinity in place of their stand-ins, also in its records and lists."""
+    import pyarrow as pa
+    import pyarrow.compute as pc
+
+    if pa.types.is_struct(array.type) and array.type.num_fields:
+        fields = [_restore_numbers(field) for field in array.flatten()]
+        return pa.StructArray.from_arrays(fields, fields=list(array.type), mask=array.is_null())
+    if pa.types.is_list(array.type):
+        return pa.ListArray.from_arrays(array.offsets, _restore_numbers(array.values), mask=array.is_null())
+    if pa.types.is_floating(array.type):
+        for word, stand_in in _STAND_INS.items():
+            array = pc.if_else(pc.equal(array, float(stand_in)), float(word), array)
+    return array
