@@ -20,7 +20,7 @@ import numpy as np
 from .arrays import FloatArray, IntArray
 
 Order = Literal["widest", "in_turn"]
-_ROUNDING = 1e-9  # probabilities this close to 1 count as 1, for their last digits depend on LAPACK
+_ROUNDING = 1e-9  # smaller relative differences count as ties, for the last digits depend on LAPACK
 
 
 def polynomials(points: FloatArray, degree: int) -> FloatArray:
@@ -69,8 +69,7 @@ def tree_order(points: FloatArray, how: Order = "widest") -> IntArray:
             return items
         coordinates = points[items]
         if how == "widest":
-            coordinates = coordinates - coordinates.mean(axis=0)
-            projection = coordinates @ np.linalg.eigh(coordinates.T @ coordinates)[1][:, -1]
+            projection = _rank_along_widest_direction(coordinates)
         else:
             projection = coordinates[:, depth % coordinates.shape[1]]
         items = items[np.argsort(projection, kind="stable")]
@@ -78,6 +77,24 @@ def tree_order(points: FloatArray, how: Order = "widest") -> IntArray:
         return np.concatenate([order_branch(items[:half], depth + 1), order_branch(items[half:], depth + 1)])
 
     return order_branch(np.arange(len(points)), 0)
+
+
+def _rank_along_widest_direction(points: FloatArray) -> IntArray:
+    """Rank the points (K, n) along their principal axis. Points that differ there only by rounding get equal ranks.
+
+    LAPACK chooses the sign of that axis, and on a square grid the axis itself. So take the widest direction that is
+    nearest to a coordinate axis, and among equally near axes the first.
+    """
+    centred = points - points.mean(axis=0)
+    variances, vectors = np.linalg.eigh(centred.T @ centred)
+    widest = vectors[:, variances >= variances[-1] * (1.0 - _ROUNDING)]
+    nearness = (widest**2).sum(axis=1)
+    axis = np.argmax(nearness >= nearness.max() - _ROUNDING)
+    projection = centred @ (widest @ widest[axis])
+
+    ascending = np.sort(projection)
+    is_step = np.diff(ascending) > _ROUNDING * (ascending[-1] - ascending[0])
+    return np.searchsorted(ascending[1:][is_step], projection, side="right")
 
 
 def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:

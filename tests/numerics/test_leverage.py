@@ -85,3 +85,19 @@ def test_tree_order_keeps_neighbours_in_one_branch():
     assert {frozenset(order[i : i + 2]) for i in range(0, 8, 2)} == {
         frozenset(pair) for pair in ((0, 4), (2, 6), (1, 5), (3, 7))
     }
+
+
+@pytest.mark.parametrize("sides", [(20, 20), (7, 13), (5, 5, 5)])
+def test_rounding_does_not_decide_the_tree_order_of_a_grid(sides, monkeypatch):
+    grid = np.stack(np.meshgrid(*(np.linspace(-1, 1, side) for side in sides)), axis=-1).reshape(-1, len(sides))
+    expected = tree_order(grid).tolist()
+    rng = np.random.default_rng(0)
+    eigh = np.linalg.eigh
+
+    def eigh_with_other_signs(matrix):
+        values, vectors = eigh(matrix)
+        return values, vectors * rng.choice([-1, 1], len(values))
+
+    monkeypatch.setattr(np.linalg, "eigh", eigh_with_other_signs)
+
+    assert tree_order(grid + 1e-15 * rng.standard_normal(grid.shape)).tolist() == expected
