@@ -245,6 +245,8 @@ def test_word_or_formula_stays_a_text(text):
         ("norm", "no", "no"),
         ("absent", "['1','b,c']", ["1", "b,c"]),
         ("label", "None", None),
+        ("label", "False", False),
+        ("label", "true", True),
         ("label", ".5", ".5"),
         ("words", "[None,inf,'3']", ["None", "inf", "3"]),
         ("words", "('a','b')", ("a", "b")),

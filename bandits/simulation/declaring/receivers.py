@@ -85,7 +85,7 @@ class Receiver(NamedTuple):
     def keeps_text(self, value: object) -> bool:
         """Return whether a literal of Python that is no JSON, and has this value, stays the text that was typed."""
         types = _list_item_types(self.hint)
-        if self._parses_texts or isinstance(value, self.verbatim):
+        if self._parses_texts or type(value) in self.verbatim:
             return True
         if value is None or isinstance(value, bool):
             return types == {str} and self.default is not None
@@ -118,7 +118,9 @@ def find_receivers(target: Any, name: str) -> list[Receiver]:
     receiver = Receiver(name, _evaluate_annotation(parameter.annotation, target), parameter.default, is_checked)
     if not receiver.takes_only_texts:
         return [receiver]
-    verbatim: tuple[type, ...] = _SCALARS
+    verbatim: tuple[type, ...] = (int, float)
+    if is_checked or receiver.keeps_text(False):  # a plain class may switch an optional text off with False
+        verbatim += (bool,)
     if set(split_union(receiver.hint)) <= {str, type(None)} and not converts_values:
         verbatim += _COLLECTIONS
     if receiver.keeps_text(None):
@@ -128,7 +130,7 @@ def find_receivers(target: Any, name: str) -> list[Receiver]:
 
 def arrives_as_typed(value: object, receivers: Sequence[Receiver]) -> bool:
     """Return whether the receivers, of which there is at least one, all get the typed text in place of this value."""
-    return bool(receivers) and all(isinstance(value, receiver.verbatim) for receiver in receivers)
+    return bool(receivers) and all(type(value) in receiver.verbatim for receiver in receivers)
 
 
 def _evaluate_annotation(annotation: Any, target: Any) -> Any:
