@@ -124,6 +124,7 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
     if not is_snapshot:
         plugin = _add_late_imports(plugin)
     _plugins[plugin.path] = plugin
+    _publish_module(plugin)
     _log.info("loaded the plug-in %s, with %d local modules", plugin.path, len(plugin.sources) - 1)
     return module
 
@@ -154,6 +155,15 @@ def _add_late_imports(plugin: Plugin) -> Plugin:
             _imported_texts.update({source.path: source.text for source in sources})
             return Plugin(sources, plugin.module)
     return plugin
+
+
+def _publish_module(plugin: Plugin) -> None:
+    """Write a file with the name of a plug-in's module, so that the processes which its code starts can import it."""
+    text = f"__file__ = {plugin.path!r}\nexec(compile({plugin.sources[0].text!r}, __file__, 'exec'))\n"
+    with suppress(OSError):  # without a temporary folder, only forked processes know the plug-in
+        folder = make_copy_folder()
+        folder.joinpath(f"{plugin.module}.py").write_text(text, encoding="utf-8")
+        _add_to_path(folder)
 
 
 def _add_to_path(folder: str | Path) -> None:

@@ -1,7 +1,7 @@
 """Let the user's code start processes as it does in a plain script, such as those of a ``DataLoader``.
 
-Pickle sends a class or function by its name. Two kinds of names lead nowhere: a plug-in's module has no file of that
-name, and in a worker the classes of a script or notebook are copies, which ``__main__`` does not hold.
+Pickle sends a class or function by its name. But in a worker, the classes of a script or notebook are copies, which
+``__main__`` does not hold.
 """
 
 from __future__ import annotations
@@ -10,14 +10,11 @@ import io
 import multiprocessing
 import pickle
 import sys
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
-from functools import lru_cache
+from collections.abc import Callable, Sequence
 from multiprocessing.reduction import ForkingPickler
 from types import CodeType
 from typing import Any
 
-from .files import Plugin, make_copy_folder
 from .library_state import reduce_vectorizer
 
 
@@ -27,28 +24,11 @@ def read_start_method() -> str | None:
     return None if method == multiprocessing.get_all_start_methods()[0] else method
 
 
-def prepare_subprocesses(plugins: Sequence[Plugin], start_method: str | None) -> None:
-    """Prepare a worker, which has loaded the plug-ins, for the processes that the user's code starts.
-
-    Args:
-        plugins: The plug-ins.
-        start_method: The result of `read_start_method` in the driver.
-    """
+def prepare_subprocesses(start_method: str | None) -> None:
+    """Prepare a worker for the processes that the user's code starts, given the driver's `read_start_method`."""
     if start_method in multiprocessing.get_all_start_methods():
         multiprocessing.set_start_method(start_method, force=True)
-    sys.path += _write_plugin_modules(tuple(plugins))
     _enable_pickling_by_value()
-
-
-@contextmanager
-def publish_plugins(plugins: Sequence[Plugin]) -> Iterator[None]:
-    """Let the processes that the user's code starts in the driver import the plug-ins, until the block ends."""
-    folders = _write_plugin_modules(tuple(plugins))
-    sys.path += folders
-    try:
-        yield
-    finally:
-        sys.path[:] = [folder for folder in sys.path if folder not in folders]
 
 
 def pickle_with_script_classes(value: object) -> bytes:
@@ -87,22 +67,6 @@ def unpickle_with_script_classes(data: bytes) -> Any:
     value = unpickler.load()
     vars(sys.modules["__main__"]).update(unpickler.load())
     return value
-
-
-@lru_cache(1)
-def _write_plugin_modules(plugins: tuple[Plugin, ...]) -> tuple[str, ...]:
-    """Write a file with the name of each plug-in's module. Return the folders for ``sys.path``: one, or none."""
-    if not plugins:
-        return ()
-    try:
-        folder = make_copy_folder()
-        for plugin in plugins:
-            if module := sys.modules.get(plugin.module):
-                text = f"__file__ = {module.__file__!r}\nexec(compile({plugin.sources[0].text!r}, __file__, 'exec'))\n"
-                folder.joinpath(f"{plugin.module}.py").write_text(text, encoding="utf-8")
-    except OSError:  # without a temporary folder, only forked processes know the plug-ins
-        return ()
-    return (str(folder),)
 
 
 def _enable_pickling_by_value() -> None:

@@ -11,8 +11,6 @@ from typing import Any
 
 from ..errors import AdviceWarning, AssumptionWarning, PlayError
 from ..errors.doubts import add_doubt
-from ..plugins.files import plugins
-from ..plugins.subprocesses import publish_plugins
 from ..plugins.user_code import NOTHING, UserCode, user_code
 from .assigned_gpus import NO_GPU
 from .calls import Call
@@ -92,8 +90,7 @@ class IsolatedCall:
         gpu = NO_GPU if self._hides_gpus else _choose_gpus(function, arguments)
         needs_worker = self._needs_worker or (gpu and self._isolates_gpus)
         if not needs_worker or not self._code.travels:
-            with publish_plugins(plugins()):
-                return function(*arguments)
+            return function(*arguments)
 
         if self._worker is not None and self._worker.gpu != gpu:
             self.end()

@@ -33,11 +33,12 @@ def test_copy_is_removed_when_the_worker_ends(list_copies, plugin):
     file = plugin("")
     load_plugin(file)
     file.unlink()
+    (of_driver,) = list_copies()  # the module that spawned processes import
 
     with IsolatedCall() as call_in_worker:
         call_in_worker("loading", os.getpid)
-        assert len(list_copies()) == 2  # the sources, and the module that spawned processes import
-    assert list_copies() == []
+        assert len(list_copies()) == 3  # the worker adds such a module, and the sources
+    assert list_copies() == [of_driver]
 
 
 def test_copy_is_removed_when_the_process_exits(list_copies):
@@ -57,3 +58,20 @@ def test_new_copy_removes_only_copies_of_killed_processes(list_copies):
 
     second_copy = make_importable(REMOTE_SOURCES)
     assert list_copies() == sorted([first_copy, second_copy])
+
+
+POOL_PLUGIN = """
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
+
+def square(x):
+    return x * x
+
+def square_in_a_process(x):
+    with ProcessPoolExecutor(1, get_context("spawn")) as pool:
+        return pool.submit(square, x).result()
+"""
+
+
+def test_process_that_a_plugin_starts_finds_its_functions(plugin):
+    assert load_plugin(plugin(POOL_PLUGIN)).square_in_a_process(3) == 9
