@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import json
 import os
+import sys
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from pathlib import Path
@@ -74,9 +75,14 @@ class InputCheck:
             if _has_changed(current, name, previous)
         ]
         if changed := changed or [entry.name for entry in _select_changed(self._earlier_reads)]:
+            cause = f"{changed[0]} has changed since the search in {folder.place} began"
+            python = folder.read_record().versions.get("python")
+            is_other_python = python and not python.startswith(f"{sys.version_info.major}.{sys.version_info.minor}.")
+            if is_other_python and stored["objects"].keys() >= set(changed):
+                cause = f"the search in {folder.place} began on Python {python}, where code has other fingerprints"
             raise RunFolderError(
-                f"{changed[0]} has changed since the search in {folder.place} began, so old and new tries cannot "
-                f"be ranked together: choose a new folder. If no value changes, remove {folder.place}/{INPUTS}"
+                f"{cause}, so old and new tries cannot be ranked together: choose a new folder. If no value changes, "
+                f"remove {folder.place}/{INPUTS}"
             )
         self._states = stored
         self._is_new = False

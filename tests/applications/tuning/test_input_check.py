@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import platform
 import subprocess
 import sys
 from argparse import Namespace
@@ -98,6 +100,16 @@ def test_other_code_is_refused_until_the_record_is_removed():
 
     Path("run/inputs.json").unlink()
     assert run_search(lambda x: x + 0, 2) == 2
+
+
+def test_another_python_is_named_as_the_cause_of_another_fingerprint():
+    run_search(lambda x: x, 1)
+    record = json.loads(Path("run/run.json").read_text().replace(platform.python_version(), "3.11.7"))
+    del record["crc32"]
+    Path("run/run.json").write_text(json.dumps(record))
+
+    with pytest.raises(RunFolderError, match=r"began on Python 3\.11\.7, .*remove run/inputs\.json"):
+        run_search(lambda x: x + 0, 2)
 
 
 def test_edit_during_a_search_is_named():
