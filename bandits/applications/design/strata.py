@@ -215,7 +215,7 @@ def _is_clock(column: Any) -> bool:
 def _was_numbered_after_sorting(column: Any, levels: IntArray, variant: IntArray) -> bool:
     """Whether rows were numbered after sorting: variants then take turns far more rarely than by chance."""
     # The first row of each number, in ascending order.
-    first = np.unique(column.to_numpy(dtype=float), return_index=True)[1]
+    first = np.unique(column.rank(method="dense").to_numpy(dtype=float), return_index=True)[1]
     counts = cross_tabulate(levels[first], variant[first])
     expected_switches = (counts.sum(axis=0) - (counts**2).sum(axis=0) / counts.sum(axis=0)).sum()
     return bool(np.count_nonzero(np.diff(variant[first])) < expected_switches / 2)

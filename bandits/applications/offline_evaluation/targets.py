@@ -177,7 +177,11 @@ def _build_rule_rows(log: FixedLog) -> list[_Row]:
     records = log.records.take_snapshot() if log.records else None  # a rule may keep its rows
     columns = _Columns(dense, sparse, records, list_paths(dense) - dense if is_cached else set())
 
-    rows = [_Row(cells, columns, i) for i, cells in enumerate(log.raw.to_dict("records") or [{}] * len(log.rows))]
+    raw = log.raw.copy(deep=False)
+    for name in raw.select_dtypes(["Int64", "UInt64"]):  # large ids, whose gaps are NaN like those of other numbers
+        raw[name] = raw[name].to_numpy(dtype=object, na_value=np.nan)
+
+    rows = [_Row(cells, columns, i) for i, cells in enumerate(raw.to_dict("records") or [{}] * len(log.rows))]
     for name, column in sparse.items():
         for row, value in zip(column.rows.tolist(), column.values.tolist(), strict=True):
             rows[row][name] = column.cell(value)

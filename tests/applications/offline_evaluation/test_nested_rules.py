@@ -243,3 +243,18 @@ def test_kept_rows_have_their_records_after_a_change_of_the_log(is_file, tmp_pat
     file.unlink()
 
     assert [row["context"]["age"] for row in rows] == list(range(N))
+
+
+def test_gap_among_long_codes_is_nan_as_among_other_numbers(tmp_path):
+    codes = [None if i == 3 else LONG_CODE + i % 5 for i in range(5 * N)]
+    events = (
+        {"shop": code, "action": "ab"[i % 2], "propensity": 0.5, "reward": i % 3 // 2} for i, code in enumerate(codes)
+    )
+    (tmp_path / "log.jsonl").write_text("\n".join(map(json.dumps, events)))
+    seen = []
+
+    with warnings.catch_warnings(action="error", category=RuntimeWarning):
+        evaluate_policy(lambda row: seen.append(row["shop"]) or "a", tmp_path / "log.jsonl")
+
+    assert np.isnan(seen[3])
+    assert seen[4 : len(codes)] == codes[4:]
