@@ -69,18 +69,18 @@ def tree_order(points: FloatArray, how: Order = "widest") -> IntArray:
             return items
         coordinates = points[items]
         if how == "widest":
-            projection = _rank_along_widest_direction(coordinates)
+            order = _order_along_widest_direction(coordinates)
         else:
-            projection = coordinates[:, depth % coordinates.shape[1]]
-        items = items[np.argsort(projection, kind="stable")]
+            order = np.argsort(coordinates[:, depth % coordinates.shape[1]], kind="stable")
+        items = items[order]
         half = len(items) // 2
         return np.concatenate([order_branch(items[:half], depth + 1), order_branch(items[half:], depth + 1)])
 
     return order_branch(np.arange(len(points)), 0)
 
 
-def _rank_along_widest_direction(points: FloatArray) -> IntArray:
-    """Rank the points (K, n) along their principal axis. Points that differ there only by rounding get equal ranks.
+def _order_along_widest_direction(points: FloatArray) -> IntArray:
+    """Order the points (K, n) along their principal axis. Points that differ there only by rounding keep their order.
 
     LAPACK chooses the sign of that axis, and on a square grid the axis itself. So take the widest direction that is
     nearest to a coordinate axis, and among equally near axes the first.
@@ -94,7 +94,8 @@ def _rank_along_widest_direction(points: FloatArray) -> IntArray:
 
     ascending = np.sort(projection)
     is_step = np.diff(ascending) > _ROUNDING * (ascending[-1] - ascending[0])
-    return np.searchsorted(ascending[1:][is_step], projection, side="right")
+    ranks = np.searchsorted(ascending[1:][is_step], projection, side="right")
+    return np.argsort(ranks, kind="stable")
 
 
 def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:

@@ -181,7 +181,9 @@ def _find_in_module(module: ModuleType, reference: Reference) -> Code | None:
 
 def _find_lambda_or_closure(module: ModuleType, reference: Reference) -> Code | None:
     """Find such code by its digest. That changes with the version of Python, so accept a name that leaves no doubt."""
-    variables = {name: value for name, value in vars(module).items() if is_code(value) and _is_user_code(value)}
+    variables: dict[str, Code] = {
+        name: value for name, value in vars(module).items() if is_code(value) and _is_user_code(value)
+    }
     declared = [code for code in _declared.values() if code.__module__ == module.__name__]
     candidates = [code for code in (*variables.values(), *declared) if code.__qualname__ == reference.name]
     for code in candidates:
