@@ -67,6 +67,7 @@ class Plugin:
 
 _plugins: dict[str, Plugin] = {}  # by path: an edited file replaces its former text
 _imported_texts: dict[str, bytes] = {}  # local modules by path, as they were last imported
+_published: dict[str, Path] = {}  # the folders of `_publish_module`, by the plug-in's path
 _originals: dict[str, str] = {}  # paths of sources, by the path of their temporary copy
 
 
@@ -159,9 +160,13 @@ def _add_late_imports(plugin: Plugin) -> Plugin:
 
 def _publish_module(plugin: Plugin) -> None:
     """Write a file with the name of a plug-in's module, so that the processes which its code starts can import it."""
+    if former := _published.pop(plugin.path, None):  # no worker may import the text before an edit
+        shutil.rmtree(former, ignore_errors=True)
+        sys.path[:] = [folder for folder in sys.path if folder != str(former)]
+
     text = f"__file__ = {plugin.path!r}\nexec(compile({plugin.sources[0].text!r}, __file__, 'exec'))\n"
     with suppress(OSError):  # without a temporary folder, only forked processes know the plug-in
-        folder = make_copy_folder()
+        folder = _published[plugin.path] = make_copy_folder()
         folder.joinpath(f"{plugin.module}.py").write_text(text, encoding="utf-8")
         _add_to_path(folder)
 

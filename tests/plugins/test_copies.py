@@ -75,3 +75,13 @@ def square_in_a_process(x):
 
 def test_process_that_a_plugin_starts_finds_its_functions(plugin):
     assert load_plugin(plugin(POOL_PLUGIN)).square_in_a_process(3) == 9
+
+
+def test_edit_of_a_plugin_replaces_its_copy(list_copies, plugin):
+    load_plugin(plugin("RATE = 1"))
+    n_folders = len(sys.path)
+
+    edited = load_plugin(plugin("RATE = 2"))
+
+    assert [file.stem for folder in list_copies() for file in folder.iterdir()] == [edited.__name__]
+    assert len(sys.path) == n_folders
