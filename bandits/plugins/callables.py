@@ -114,7 +114,7 @@ def find_code(reference: Reference) -> Code:
     remedy = "import its file, or load it with --plugin"
     if "<" in reference.name:
         remedy = (
-            "declare the same parameter in this process first. After an upgrade of Python or of a library, the same "
+            "declare the same parameter in this process first. If Python or a library has been upgraded since, the "
             f"function has another fingerprint: assign it to the global variable {reference.label} in its file"
         )
     raise ValueError(f"{reference.name} of {reference.module} is not known in this process: {remedy}")
@@ -180,31 +180,12 @@ def _find_in_module(module: ModuleType, reference: Reference) -> Code | None:
 
 
 def _find_lambda_or_closure(module: ModuleType, reference: Reference) -> Code | None:
-    """Find such code by its digest. That changes with the version of Python, so accept a name that leaves no doubt."""
+    """Find such code among a module's variables: by its digest, or else under its label, where the user has put it.
+
+    The digest changes with the version of Python. But even the only lambda of a file may not be the one that was meant.
+    """
     variables: dict[str, Code] = {
         name: value for name, value in vars(module).items() if is_code(value) and _is_user_code(value)
     }
-    declared = [code for code in _declared.values() if code.__module__ == module.__name__]
-    candidates = [code for code in (*variables.values(), *declared) if code.__qualname__ == reference.name]
-    for code in candidates:
-        if declare_code(code) == reference:
-            return code
-
-    if reference.label in variables:
-        return variables[reference.label]
-    if len(set(map(id, candidates))) == 1 and _is_identified_by_name(candidates[0], module):
-        return candidates[0]
-    return None
-
-
-def _is_identified_by_name(code: Code, module: ModuleType) -> bool:
-    """Return whether a function holds no values of its own, and no other definition in its file has its name."""
-    if not inspect.isfunction(code) or code.__closure__ or code.__defaults__ or code.__kwdefaults__:
-        return False
-    try:
-        definitions = [compile(inspect.getsource(module), "<module>", "exec", dont_inherit=True)]
-    except OSError, SyntaxError, TypeError:  # a notebook has no file
-        return False
-    for definition in definitions:
-        definitions += filter(inspect.iscode, definition.co_consts)
-    return sum(definition.co_qualname == code.__qualname__ for definition in definitions) == 1
+    candidates = [code for code in variables.values() if code.__qualname__ == reference.name]
+    return next((code for code in candidates if declare_code(code) == reference), variables.get(reference.label))
