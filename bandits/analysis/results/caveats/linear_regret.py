@@ -64,7 +64,7 @@ def note_linear_regret(log: Records, column: str = "regret", at: int | None = No
     other_model = "another model, " if any(cell.n_features for cell in linear) else ""
     layout = _LAYOUT_ADVICE if any(map(_may_be_transposed, linear)) else ""
     return [
-        f"Note: regret is still nearly linear at the horizon for {join_names(names, 'and')}. "
+        f"Advice: regret is still nearly linear at the horizon for {join_names(names, 'and')}. "
         f"Try tuning {'these agents' if len(names) > 1 else 'this agent'}, {other_model}or a longer horizon.{layout}"
     ]
 

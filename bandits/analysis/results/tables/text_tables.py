@@ -209,7 +209,7 @@ def list_assumption_notes(cells: Sequence[CellInfo]) -> list[str]:
     lines = []
     for (cell, name), *others in group_by(breaches, lambda breach: (breach[0].agent, breach[1])).values():
         more = f" (and {len(others)} more)" if others else ""
-        lines.append(f"Note: {cell.agent} on {cell.environment}{more} {cell.assumptions[name]}.")
+        lines.append(f"Warning: {cell.agent} on {cell.environment}{more} {cell.assumptions[name]}.")
     return lines
 
 
