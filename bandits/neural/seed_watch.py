@@ -36,10 +36,14 @@ class SeedWatch:
 
     Args:
         device: The device of the batch.
+        needs_draws: Whether a seed counts only once a number has been drawn from it.
     """
 
-    def __init__(self, device: torch.device) -> None:
+    def __init__(self, device: torch.device, *, needs_draws: bool = False) -> None:
         self._device = device
+        self._needs_draws = needs_draws
+        self._latest_seeds: dict[str, str] = {}  # by seeding function of NumPy or Python: the hash of the new state
+        self._is_used: dict[str, bool] = {}  # by such a hash
         self._pid = os.getpid()
         self._readings: list[_Reading] = []  # up to the last logged value
         self._later_readings: list[_Reading] = []
@@ -56,14 +60,18 @@ class SeedWatch:
                 setattr(module, name, _WatchedFunction(getattr(module, name), path))
             yield
 
-    def note_seeding(self) -> None:
-        """Read the generators before or after a call that seeds. The reading counts once a value is logged."""
-        if os.getpid() == self._pid:  # a forked data loader seeds itself, and cannot use CUDA
-            _add_reading(self._later_readings, self._read_generators())
+    def note_seeding(self, called: str = "") -> None:
+        """Read the generators before a function seeds, or after it is ``called``. The reading needs a logged value."""
+        if os.getpid() != self._pid:  # a forked data loader seeds itself, and cannot use CUDA
+            return
+        reading = self._read_generators()
+        _add_reading(self._later_readings, reading)
+        self._note_draws(reading, called)
 
     def note_logged_value(self) -> None:
         """Count all seeds so far: they may have affected the value."""
         reading = self._read_generators()
+        self._note_draws(reading)
         if self._at_last_value is None or self._at_last_value.torch != reading.torch:
             self._later_readings.append(reading)
         self._at_last_value = reading
@@ -85,12 +93,29 @@ class SeedWatch:
             "numpy": [_hash_words(reading.numpy) for reading in readings],
             "python": [_hash_words(reading.python[:-1]) for reading in readings],
         }
-        return {generator: list(dict.fromkeys(values)) for generator, values in seeds.items()}
+        return {
+            generator: [seed for seed in dict.fromkeys(values) if self._is_used.get(seed, True)]
+            for generator, values in seeds.items()
+        }
+
+    def _note_draws(self, reading: _Reading, called: str = "") -> None:
+        """Note whether NumPy and Python have drawn from their latest seeds. The first draw renews the whole state."""
+        if not self._needs_draws:
+            return
+        for function, words in (("numpy.random:seed", reading.numpy), ("random:seed", reading.python[:-1])):
+            if function == called:
+                self._latest_seeds[function] = _hash_words(words)
+            if seed := self._latest_seeds.get(function):
+                self._is_used[seed] = self._is_used.get(seed, False) or seed != _hash_words(words)
 
     def _read_generators(self) -> _Reading:
         torch_seeds = [torch.initial_seed()]
-        if self._device.type == "cuda":  # the state of a generator begins with its seed
-            torch_seeds.append(int.from_bytes(torch.cuda.get_rng_state(self._device)[:8].tolist(), sys.byteorder))
+        if self._needs_draws and _is_unused(torch.default_generator):
+            torch_seeds.clear()
+        if self._device.type == "cuda":  # the state of a generator is its seed, followed by the offset of its draws
+            state = torch.cuda.get_rng_state(self._device).tolist()
+            if any(state[8:]) or not self._needs_draws:
+                torch_seeds.append(int.from_bytes(state[:8], sys.byteorder))
         numpy_state: Any = np.random.get_state()  # noqa: NPY002 - trials may draw from it
         return _Reading(tuple(torch_seeds), numpy_state[1], random.getstate()[1])
 
@@ -126,7 +151,7 @@ class _WatchedFunction:
             return self._function(*arguments, **keywords)
         watch.note_seeding()
         result = self._function(*arguments, **keywords)
-        watch.note_seeding()
+        watch.note_seeding(self._path)
         return result
 
     def __getattr__(self, name: str) -> Any:
@@ -146,6 +171,12 @@ def _add_reading(readings: list[_Reading], reading: _Reading) -> None:
     readings.append(reading)
     if len(readings) > _MAX_READINGS:
         del readings[_MAX_READINGS // 2]
+
+
+def _is_unused(generator: torch.Generator) -> bool:
+    """Return whether a generator on the CPU has drawn nothing since it was seeded."""
+    fresh = torch.Generator().manual_seed(generator.initial_seed())
+    return torch.equal(generator.get_state(), fresh.get_state())
 
 
 def _hash_words(words: Any) -> str:

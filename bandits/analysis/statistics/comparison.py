@@ -362,7 +362,8 @@ def _are_directly_paired(a: Sample, b: Sample) -> bool:
 
 def _test_pair(a: Sample, b: Sample, level: float, sign: float) -> _Test:
     """Run the crossed, paired or unpaired test, whichever suits the two samples."""
-    crossed = a.crossed is not None or b.crossed is not None
+    is_mean = a.noise != b.noise and any(side.crossed is None and len(side.values) == 1 for side in (a, b))
+    crossed = not is_mean and (a.crossed is not None or b.crossed is not None)  # a mean has no item to pair by
     pairs = a.pairs
     if crossed:
         result, pairs = _test_crossed_pair(a, b, level, sign)

@@ -109,6 +109,57 @@ def test_dependent_replications_have_their_mean_but_no_interval_or_test(tmp_path
     assert curves.tolist() == [[pytest.approx(summary["mean"][0])]]
 
 
+def draw(seed):
+    return torch.rand((), generator=torch.manual_seed(seed))
+
+
+def draw_from_numpy(seed, n):
+    np.random.seed(seed)
+    return np.random.rand(n)[0]
+
+
+SHARED_UNITS = {  # the trial's attributes, its loss by replication and width, and whether it has an interval
+    "one seed for all items": ({"items": 2}, lambda r, width: r % 2 + draw(0), False),
+    "draws of several lengths": ({"items": 4}, lambda r, width: r + draw_from_numpy(0, 1000 * (r + 1)), False),
+    "seed without draws": ({"items": 2}, lambda r, width: seed_as_a_trainer_does(0) or r % 2, True),
+    "seed of the item": ({"items": 2}, lambda r, width: draw(r % 2), True),
+    "equal items": ({"items": 2}, lambda r, width: 1.0, True),
+    "one seed for all networks": ({"networks": 2}, lambda r, width: r % 2 + draw(0), False),
+    "seed of the network": ({"networks": 2}, lambda r, width: draw(r % 2), True),
+    "one seed for pooled networks": ({"pooled": ("width",)}, lambda r, width: width + draw(0), False),
+    "seed of the pooled network": ({"pooled": ("width",)}, lambda r, width: draw(width), True),
+    "one value for each network": ({"pooled": ("width",), "at_once": 2}, lambda r, width: width, True),
+    "one value for a batch of items": ({"items": 4, "at_once": 2}, lambda r, width: r, False),
+    "identical results": ({}, lambda r, width: np.random.default_rng(0).random(), False),
+    "constant control": ({"control": True}, lambda r, width: 1.0, True),
+}
+
+
+@pytest.mark.parametrize("name", SHARED_UNITS)
+def test_interval_stays_only_if_it_allows_for_what_is_shared(tmp_path, name):
+    attributes, compute_loss, has_interval = SHARED_UNITS[name]
+    widths = (3, 5) if "pooled" in attributes else (3,)
+    study = declare_study(lambda b: compute_loss(b.replications[0], b.parameters["width"]), widths, **attributes)
+
+    start(study, tmp_path, IN_PROCESS)
+
+    log = load(tmp_path)
+    (row,) = log.summary(metric="loss").itertuples()
+    assert row.mean == pytest.approx(np.mean(read_losses(tmp_path)))
+    assert np.isfinite(row.low) == has_interval == ("count as one" not in str(log))
+
+
+def test_mean_of_dependent_items_is_compared_with_the_mean_of_a_sample(tmp_path):
+    def compute_loss(batch):
+        width = batch.parameters["width"]
+        return width + batch.replications[0] + 0 * draw(0 if width == 3 else batch.seed32)
+
+    start(declare_study(compute_loss, widths=(3, 5), items=4), tmp_path, IN_PROCESS)
+
+    (pair,) = load(tmp_path).compare("loss").itertuples()
+    assert pair.gain == pytest.approx(2) and not pair.separated and np.isnan(pair.low)
+
+
 def test_seed_of_the_replication_causes_no_warning(tmp_path):
     study = declare_study(lambda batch: torch.rand((), generator=torch.manual_seed(batch.seed32)), widths=(3, 5))
 
