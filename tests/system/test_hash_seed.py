@@ -10,6 +10,7 @@ import pytest
 from bandits import Experiment, load, load_plugin, run, search
 from bandits.applications.tuning.command import Command
 from bandits.scheduler import Settings
+from bandits.system import hash_seed
 
 ORDER = "list({str(k) for k in range(30)})"
 ARTICLES = f"""
@@ -59,3 +60,24 @@ def test_tuned_command_has_a_fixed_order(expected):
     result = search(Command(f'"{sys.executable}" -S order.py {{x}}'), {"x": (1, 9)}, tries=2, by="random_search")
 
     assert [attempt.value for attempt in result.tries] == [expected] * 2
+
+
+def test_script_with_run_as_script_has_a_fixed_order_on_import(expected):
+    study = 'Experiment(name="study", environments=["articles"], agents=["uniform"], horizon=1, replications=1)'
+    ending = f"from bandits import Experiment, run_as_script\nSTUDY = {study}\nif __name__ == '__main__':\n"
+    Path("mine.py").write_text(ARTICLES.replace("NAMES", "ON_IMPORT") + ending + "    run_as_script(STUDY)")
+
+    subprocess.run([sys.executable, "mine.py", "--out", "run", "--pdb"], check=True, capture_output=True)
+
+    assert load("run").to_pandas()["regret"].tolist() == [expected]
+
+
+@pytest.mark.parametrize(
+    ("started", "arguments", "restarts"),
+    [(["study.py"], ["study.py"], True), (["ipython"], ["study.py"], False), (["ipython"], ["study.py", "-q"], False)],
+)
+def test_only_a_program_of_its_own_is_restarted(monkeypatch, started, arguments, restarts):
+    monkeypatch.setattr(sys, "orig_argv", ["python", *started])
+    monkeypatch.setattr(sys, "argv", arguments)
+
+    assert hash_seed._has_own_arguments() == restarts
