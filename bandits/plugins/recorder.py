@@ -10,6 +10,7 @@ cells that its worker has played before.
 """
 
 import os
+import re
 import sys
 import threading
 import time
@@ -18,7 +19,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cache, wraps
-from itertools import takewhile
+from itertools import islice, takewhile
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -35,17 +36,20 @@ from .inputs import VARIABLE_KINDS, Input, hash_value, hash_variable, read_stamp
 from .sources import hash_code, is_installed, read_loaded_modules
 
 _CHANGES = ("os.mkdir", "os.rename", "os.remove", "shutil.rmtree", "torch.save")
-_EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "sqlite3.connect", DELIVERED, *_CHANGES})
+_STARTS = ("subprocess.Popen", "os.system", "os.posix_spawn", "os.spawn", "os.fork")
+_EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "sqlite3.connect", DELIVERED, *_CHANGES, *_STARTS})
 _PATH_TESTS = ("exists", "lexists", "isfile", "isdir")  # of os.path; on Windows, they do not call os.stat
 _WRITE_FLAGS = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
 _WEIGHT_SUFFIXES = (".pt", ".pth", ".bin", ".ckpt", ".safetensors")  # written without an audit event
 _MANY_FILES = 100  # beyond this many files of one folder, the folder is recorded instead
+_MAX_WALKED = 10_000  # files of one folder that are searched for the writes of a subprocess
 # Modules whose reads are not inputs, such as those of the source for a traceback, or of a cache
 _IGNORED_READERS = (
     "linecache", "inspect", "tempfile", "numba", "importlib.metadata", "joblib.memory", "joblib._store_backends",
     "bandits.numerics", "bandits.system.quotas", "bandits.system.import_watch", __package__,
 )  # fmt: skip  # names in rows
 _IGNORED_WRITERS = ("bandits.neural.", "torch._", "triton")  # of checkpoints and compiled code
+_PROCESS_STARTERS = ("subprocess", "os", "multiprocessing", "concurrent")
 _THREAD_POOLS = ("concurrent.futures.thread", "multiprocessing.pool")
 _IN_RUN_JSON = frozenset({"bandits", "numpy", "scipy", "numba", "pyarrow", "pandas"})  # run.json has their versions
 NEURAL_LIBRARY = "bandits.neural.methods"
@@ -88,6 +92,8 @@ class Recorder:
         self._outputs: set[Path] = set()
         self._written: set[Path] = set()  # the files and folders to which the current cell may have written
         self._written_by_cell: dict[object, set[Path]] = {}  # a cell may keep a file open from one task to the next
+        self._command_paths: set[Path] = set()  # where the subprocesses of the current cell may write
+        self._command_paths_by_cell: dict[object, set[Path]] = {}  # a subprocess may outlive a task, too
         self._fingerprints: dict[tuple[int, ...], Fingerprint] = {}
         self._code: Fingerprint | None = None  # the fingerprint of the current cell's code
         self._user_packages: set[str] = set()  # of the cell's classes; user code even if installed
@@ -112,6 +118,7 @@ class Recorder:
             self._assigned.clear()
             given = fingerprint(parameters)
             self._written = self._written_by_cell.setdefault((key, given.digest), set())
+            self._command_paths = self._command_paths_by_cell.setdefault((key, given.digest), set())
             _watch_torch_save()
             modules = (str(getattr(definition, "__module__", "")) for definition in definitions)
             self._user_packages = {module.partition(".")[0] for module in modules} - {"bandits"}
@@ -185,16 +192,18 @@ class Recorder:
     def list_outputs(self, *, are_certain: bool = False) -> list[str]:
         """Return the existing files that the cell has written.
 
-        Unless ``are_certain``, that includes the files that a compiled library may have written: those that have
-        changed since the cell has mentioned them, or has made their folder.
+        Unless ``are_certain``, that includes the files that a compiled library or a subprocess may have written: those
+        that have changed since the cell has mentioned them, has made their folder, or has run a command near them.
         """
         with pause_recording():
             paths = set(self._written)
             if not are_certain:
                 changed = {path for path, stamp in list(self._mentioned.items()) if read_stamp(path) != stamp}
                 paths |= changed - self._opened
-                for file in (file for folder in self._written if folder.is_dir() for file in folder.iterdir()):
-                    if (stamp := read_stamp(file)) and stamp[1] >= self._cell_start_ns:
+                files = [file for folder in self._written if folder.is_dir() for file in folder.iterdir()]
+                files += [file for path in self._command_paths for file in islice(_walk_files(path), _MAX_WALKED)]
+                for file in files:
+                    if (stamp := read_stamp(file)) and stamp[1] >= self._cell_start_ns and not _is_console(file):
                         paths.add(file)
             return sorted(str(path) for path in paths if path.is_file())
 
@@ -214,6 +223,8 @@ class Recorder:
             elif event == "exec":
                 _watch_torch_save()
                 self._note_module(getattr(arguments[0], "co_filename", "<none>"), frame)
+            elif event in _STARTS:
+                self._note_subprocess(arguments, frame)
             elif event == DELIVERED:
                 self._delivered[_as_path(arguments[0]).absolute()] = arguments[1]
                 self._note_path("stat", arguments[0], frame)
@@ -244,6 +255,15 @@ class Recorder:
             self._outputs.add(path)
         if self._is_user_output(path, frame):
             self._written.add(path)
+
+    def _note_subprocess(self, arguments: Sequence[Any], frame: FrameType) -> None:
+        """Note the current folder, and the paths in a command, if user code and no library starts a process."""
+        frames = (inner for inner, _ in traceback.walk_stack(frame))
+        caller = next((f for f in frames if get_module(f).partition(".")[0] not in _PROCESS_STARTERS), frame)
+        if self._is_user_frame(caller) and self._choose_reads(frame) is self._reads:
+            words = re.findall(r"[\w.~-]*/[\w./-]{1,200}", repr(arguments[:3]))  # the fourth holds variables
+            paths = {Path.cwd(), *(_as_path(word).absolute() for word in words)}
+            self._command_paths |= {path for path in paths if not self._is_system_file(path)}
 
     def _back_up(self, path: Path, frame: FrameType) -> None:
         if self.backups and self._is_user_output(path.absolute(), frame):
@@ -507,6 +527,22 @@ def _name_package(module: str) -> str | None:
     if package in _IN_RUN_JSON or package in sys.stdlib_module_names:
         return None
     return package
+
+
+def _is_console(file: Path) -> bool:
+    """Return whether this process prints into a file, as under ``nohup``."""
+    with suppress(OSError):
+        return any(os.path.samestat(file.stat(), os.fstat(descriptor)) for descriptor in (1, 2))
+    return False
+
+
+def _walk_files(path: Path) -> Iterator[Path]:
+    """Yield a path and the files below it, except those in hidden folders, bytecode caches and run folders."""
+    yield path
+    for folder, subfolders, names in path.walk():
+        is_run = "run.json" in names
+        subfolders[:] = [name for name in subfolders if not (is_run or name.startswith((".", "__pycache__")))]
+        yield from (folder / name for name in names if not is_run)
 
 
 def _as_path(raw_path: str | bytes) -> Path:

@@ -41,6 +41,7 @@ def read_files():
             for save in [
                 'Path("new").write_text(str(self.rounds)); os.replace("new", "model.txt")',
                 'if self.rounds % 50 == 0: print(self.rounds, file=open("model.txt", "a"), flush=True)',
+                'if self.rounds % 50 == 0: os.system(f"echo {self.rounds} > model.log")',
                 'import torch; torch.save(self.rounds, f"model{self.rounds * 0}")',
             ]
         ),
