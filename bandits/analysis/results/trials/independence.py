@@ -42,7 +42,7 @@ class _Finding(NamedTuple):
 
 def list_dependence_notes(log: Records) -> list[str]:
     """Return a warning for each way in which the replications of the user's trials depend on each other."""
-    labels = defaultdict(list)
+    labels: dict[str, list[str]] = defaultdict(list)
     for variant in group_variants(log.trials):
         for finding in _diagnose(log, variant):
             labels[finding.text] += [trial.trial for trial in variant.trials]
