@@ -27,8 +27,9 @@ from bandits.numerics.jit import compiled
 from bandits.numerics.jit.compile_notice import notice
 from bandits.plugins import callables
 from bandits.plugins import files as plugins
+from bandits.plugins.sources import Source, read_module_sources
 from bandits.runs import run
-from bandits.runs.tracking import provenance
+from bandits.runs.tracking import code_state, provenance
 from bandits.scheduler.ray_address import RayTimedOut
 from bandits.scheduler.ray_backend import RayBackend
 from bandits.system import secret_filter
@@ -94,6 +95,18 @@ def the_checkout_stays_as_it_is():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(run, "read_commit", cache(run.read_commit))
         patch.setattr(provenance, "engine_digest", cache(provenance.engine_digest))
+        yield
+
+
+@pytest.fixture(autouse=True, scope="module")
+def runs_store_only_their_own_test_file(request):
+    """A run stores the whole package of a user's class. For the package of all tests, that takes seconds."""
+    root = request.config.rootpath
+    own = (Source(str(root), request.path.relative_to(root).as_posix(), request.path.read_bytes()),)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(
+            code_state, "read_module_sources", lambda module: own if module == "tests" else read_module_sources(module)
+        )
         yield
 
 

@@ -38,7 +38,7 @@ def serve(policy, n_requests):
     context = policy.problem.context
     for t in range(n_requests):
         request = None
-        if context and context.max_nonzeros:
+        if context and context.sparse:
             request = {t % 3: 1.0, 7: 0.5}
         elif context:
             request = np.cos(t + np.arange(context.n_features))
