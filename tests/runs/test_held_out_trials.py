@@ -127,7 +127,8 @@ def test_options_combine_and_a_method_without_a_working_setting_fails_alone(band
     assert {(facts.parameters["part"], facts.replications) for facts in load("out/tuning").trials} == {
         ("validation", 2)
     }
-    assert load("out").summary()[["mean", "replications"]].to_numpy().tolist() == [[0.9, 4]]
+    assert load("out").summary()["mean"].tolist() == [0.9]
+    assert max(facts.replications for facts in load("out").trials) == 4
     assert "Failed: wild." in load("out").table().caption
 
 
