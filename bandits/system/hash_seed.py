@@ -23,6 +23,9 @@ def restart_with_hash_seed() -> None:
 
     sys.stdout.flush()
     command = [sys.executable, *sys.orig_argv[1:]]
+    script = getattr(sys.modules["__main__"], "__file__", None)
+    if script and command[-len(sys.argv)] == sys.argv[0]:  # the program may have changed the working directory
+        command[-len(sys.argv)] = script
     environment = os.environ | get_hash_seed()
     if sys.platform == "win32":  # there, exec returns to the shell at once
         signal.signal(signal.SIGINT, lambda *event: None)  # the child gets Ctrl-C, too

@@ -72,6 +72,19 @@ def test_script_with_run_as_script_has_a_fixed_order_on_import(expected):
     assert load("run").to_pandas()["regret"].tolist() == [expected]
 
 
+def test_script_that_enters_its_own_folder_is_restarted(expected):
+    Path("studies").mkdir()
+    Path("studies/mine.py").write_text(
+        "import os\n"
+        "from bandits.system.hash_seed import restart_with_hash_seed\n"
+        "os.chdir(os.path.dirname(__file__))\n"
+        "restart_with_hash_seed()\n"
+        f"print(''.join({ORDER})[:12])"
+    )
+
+    assert float(subprocess.check_output([sys.executable, "-B", "studies/mine.py", "--quiet"])) == expected
+
+
 @pytest.mark.parametrize(
     ("started", "arguments", "restarts"),
     [(["study.py"], ["study.py"], True), (["ipython"], ["study.py"], False), (["ipython"], ["study.py", "-q"], False)],
