@@ -29,6 +29,7 @@ from ..store.cache import cache_folder
 from ..store.driver_files import DELIVERED
 from ..system import import_watch
 from ..system.checkout import PACKAGE
+from ..system.console_files import is_console
 from .backups import Backups
 from .files import get_original, plugins
 from .fingerprint import Fingerprint, fingerprint
@@ -203,7 +204,7 @@ class Recorder:
                 files = [file for folder in self._written if folder.is_dir() for file in folder.iterdir()]
                 files += [file for path in self._command_paths for file in islice(_walk_files(path), _MAX_WALKED)]
                 for file in files:
-                    if (stamp := read_stamp(file)) and stamp[1] >= self._cell_start_ns and not _is_console(file):
+                    if (stamp := read_stamp(file)) and stamp[1] >= self._cell_start_ns and not is_console(file):
                         paths.add(file)
             return sorted(str(path) for path in paths if path.is_file())
 
@@ -527,13 +528,6 @@ def _name_package(module: str) -> str | None:
     if package in _IN_RUN_JSON or package in sys.stdlib_module_names:
         return None
     return package
-
-
-def _is_console(file: Path) -> bool:
-    """Return whether this process prints into a file, as under ``nohup``."""
-    with suppress(OSError):
-        return any(os.path.samestat(file.stat(), os.fstat(descriptor)) for descriptor in (1, 2))
-    return False
 
 
 def _walk_files(path: Path) -> Iterator[Path]:

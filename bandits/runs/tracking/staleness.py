@@ -132,10 +132,12 @@ class StalenessCheck:
     def _check_starts(self, jobs: Sequence[Job], progress: Progress) -> dict[str, str]:
         """Return a reason for each cell of the user's code whose first rounds now give other numbers, by key."""
         reasons = {}
+        outputs = []
         for job in jobs:
             if not isinstance(job, SimulationJob) or not (self._code.states and job.user_code):
                 continue
-            if find_output(self._folder, job.key):
+            if output := find_output(self._folder, job.key):
+                outputs.append(output)
                 continue
             try:
                 for part in self._folder.parts(job.key)[:1]:
@@ -144,6 +146,11 @@ class StalenessCheck:
                         reasons[job.key] = "a short replay gives other results"
             except Exception as error:  # the user's code may raise anything, and finished work is kept
                 say_or_warn(progress, f"{job.label} is kept without a replay, which failed: {in_one_line(error)}")
+        if outputs:
+            progress.say(
+                f"cells that write files, such as {outputs[0]}, are kept without a replay: use --rerun if data from a "
+                "subprocess or the network has changed"
+            )
         return reasons
 
     def _check_secrets(self, jobs: Sequence[Job], progress: Progress) -> dict[str, str]:

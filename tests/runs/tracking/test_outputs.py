@@ -1,9 +1,12 @@
 """Checks and replays leave the files of a user's class as its last play has written them."""
 
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
+from bandits import load
 from bandits.runs.tracking import staleness
 
 SAVER = """
@@ -54,10 +57,11 @@ def test_update_and_verify_leave_the_saved_model(bandits, plugin, save):
     assert bandits(*RUN).code == 0
     saved = read_files()
 
-    assert "kept 1 cell" in bandits(*RUN).err
+    updated = bandits(*RUN)
     verified = bandits("verify", "run")
 
     assert read_files() == saved != {}
+    assert "kept 1 cell" in updated.err and "are kept without a replay" in updated.err
     assert verified.code == 0 and "not replayed, because it writes files" in verified.out
 
 
@@ -76,3 +80,35 @@ def test_class_with_a_scratch_file_is_still_verified(bandits, plugin):
     bandits(*RUN)
 
     assert bandits("verify", "run").out.startswith("same")
+
+
+SIMULATOR = """
+import subprocess, time
+from bandits import register_environment
+
+@register_environment("simulator")
+class Simulator:
+    n_arms = 2
+
+    def __init__(self):
+        self.regret = float(subprocess.check_output("cat regret.txt", shell=True))
+        print("ready", flush=True)
+        time.sleep(0.05)  # for tee to write that line
+
+    def step(self, arm):
+        return 0.0, self.regret
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform == "win32", reason="needs tee")
+def test_log_of_tee_is_no_output_of_a_subprocess(tmp_path):
+    (tmp_path / "mine.py").write_text(SIMULATOR)
+    options = "--plugin mine.py --environment simulator --agents uniform --horizon 10 --replications 1 --out run"
+    command = f'"{sys.executable}" -m bandits run {options} 2>&1 | tee console.log'
+
+    for regret in "12":
+        (tmp_path / "regret.txt").write_text(regret)
+        subprocess.run(command, shell=True, cwd=tmp_path, check=True, capture_output=True)
+
+    assert load(tmp_path / "run").summary()["regret"].tolist() == [20]
