@@ -1,10 +1,13 @@
 """The names of attributes that code reads or writes, taken from its bytecode, so that no source file is needed."""
 
+import ast
 import dis
 import inspect
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 from functools import cached_property, lru_cache, partial
 from itertools import pairwise
+from tokenize import TokenError
 from types import CodeType, FunctionType, MethodType
 
 
@@ -81,3 +84,13 @@ def can_return_value(function: object) -> bool:
         if step.opname == "RETURN_VALUE" and not follows_none:
             return True
     return False
+
+
+def parse_function(function: FunctionType) -> list[ast.FunctionDef]:
+    """Return the definition of a function in a list, which is empty if there is no source."""
+    with suppress(OSError, SyntaxError, TokenError):  # no file, or the file was edited since its import
+        source = inspect.getsource(function)
+        module = ast.parse(f"if True:\n{source}" if source[0].isspace() else source)
+        trees = (node for node in ast.walk(module) if isinstance(node, ast.FunctionDef))
+        return [tree for tree in trees if tree.name == function.__name__][:1]
+    return []

@@ -1,10 +1,13 @@
 """The parameters that a constructor or method passes on to its parent class through ``*args`` and ``**kwargs``."""
 
+import ast
 from collections.abc import Iterator, Sequence
 from inspect import Parameter, isfunction
-from types import MethodType
+from itertools import pairwise, takewhile
+from types import FunctionType, MethodType
 
 from ...system.signatures import read_signature
+from ..checking.used_names import parse_function
 from .roles import ROLES, is_name_for_role
 
 _RANDOMNESS = {"seed", "rng"}
@@ -40,13 +43,33 @@ def has_kind(parameters: Sequence[Parameter], kind: object) -> bool:
 
 
 def _list_parent_signatures(cls: type, name: str) -> Iterator[list[Parameter]]:
-    """Yield the parameters of each definition that a method overrides. Those of built-in classes on arrays stay out."""
+    """Yield the parameters of each definition that a method overrides, apart from those that the subclass fills.
+
+    Those of built-in classes on arrays stay out.
+    """
     definitions = [vars(base)[name] for base in cls.__mro__ if name in vars(base)]
-    for function in filter(isfunction, definitions[1:]):
+    for caller, function in pairwise(definitions):
+        if not isfunction(function):
+            continue
         parameters = read_signature(MethodType(function, cls)).parameters
         if str(function.__module__).startswith("bandits.") and "streams" in parameters:
             return
-        yield list(parameters.values())
+        filled = _list_filled_names(caller, list(parameters)) if isfunction(caller) else set()
+        yield [p for p in parameters.values() if p.name not in filled or p.kind in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
+
+
+def _list_filled_names(caller: FunctionType, names: Sequence[str]) -> set[str]:
+    """Return the parent's parameters that a method passes itself, as by ``super().__init__(c=2, **kwargs)``."""
+    nodes = [node for tree in parse_function(caller) for node in ast.walk(tree)]
+    filled: set[str] = set()
+    for node in nodes:
+        match node:
+            case ast.Call(ast.Attribute(owner, name), arguments, keywords) if name == caller.__name__:
+                n = len(list(takewhile(lambda argument: not isinstance(argument, ast.Starred), arguments)))
+                n -= n > 0 and not isinstance(owner, ast.Call)  # Parent.__init__ also gets self
+                if any(keyword.arg is None for keyword in keywords):
+                    filled.update(names[:n], filter(None, (keyword.arg for keyword in keywords)))
+    return filled - {node.value for node in nodes if isinstance(node, ast.Constant)}  # as in kwargs.pop("c")
 
 
 def _select_new(inherited: Sequence[Parameter], own: Sequence[Parameter]) -> list[Parameter]:

@@ -60,6 +60,28 @@ def test_value_of_the_subclass_stays_unless_the_user_sets_another(given, c):
     assert play(agent(Supplier, **given)).agent.given == (3, c, 5)
 
 
+class FixesHorizon(Parent):
+    def __init__(self, **kwargs):
+        super().__init__(horizon=50, **kwargs)
+
+
+class FixesArms(Parent):
+    def __init__(self, **kwargs):
+        Parent.__init__(self, 7, **kwargs)
+
+
+class DoublesHorizon(Parent):
+    def __init__(self, **kwargs):
+        super().__init__(horizon=2 * kwargs.pop("horizon"), **kwargs)
+
+
+@pytest.mark.parametrize(
+    ("cls", "given"), [(FixesHorizon, (3, 2.0, 50)), (FixesArms, (7, 2.0, 5)), (DoublesHorizon, (3, 2.0, 10))]
+)
+def test_argument_that_the_subclass_passes_is_not_passed_again(cls, given):
+    assert play(agent(cls)).agent.given == given
+
+
 def test_doubtful_default_of_the_parent_is_refused_in_the_subclass():
     class Averager(Parent):
         def __init__(self, k=10):

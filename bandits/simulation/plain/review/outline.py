@@ -3,12 +3,10 @@
 import ast
 import inspect
 from collections.abc import Iterator
-from contextlib import suppress
-from tokenize import TokenError
 from types import FunctionType
 
 from ....errors import is_library
-from ...checking.used_names import is_package_code
+from ...checking.used_names import is_package_code, parse_function
 
 
 class Outline:
@@ -30,7 +28,7 @@ class Outline:
                     continue
                 if is_same_package or not is_library(function.__code__.co_filename):
                     self.methods.setdefault(name, function)
-                    self.trees += _parse(function)
+                    self.trees += parse_function(function)
 
     def walk(self, *names: str) -> Iterator[ast.AST]:
         """Yield the nodes of all definitions of some methods; without a name, of all methods."""
@@ -38,7 +36,7 @@ class Outline:
 
     def list_results(self, name: str) -> list[ast.expr] | None:
         """Return the expressions that a method returns; None without a source."""
-        trees = _parse(self.methods[name]) if name in self.methods else []
+        trees = parse_function(self.methods[name]) if name in self.methods else []
         return list(_find_results(trees[0])) if trees else None
 
     def list_assignments(self) -> Iterator[tuple[str, str, ast.expr]]:
@@ -55,16 +53,6 @@ def read_attribute(node: ast.AST) -> str | None:
     """Return the x of ``self.x``; None for any other node."""
     is_own = isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == "self"
     return node.attr if is_own and isinstance(node, ast.Attribute) else None
-
-
-def _parse(function: FunctionType) -> list[ast.FunctionDef]:
-    """Return the definition of a function in a list, which is empty if there is no source."""
-    with suppress(OSError, SyntaxError, TokenError):  # no file, or the file was edited since its import
-        source = inspect.getsource(function)
-        module = ast.parse(f"if True:\n{source}" if source[0].isspace() else source)
-        trees = (node for node in ast.walk(module) if isinstance(node, ast.FunctionDef))
-        return [tree for tree in trees if tree.name == function.__name__][:1]
-    return []
 
 
 def _find_results(node: ast.AST) -> Iterator[ast.expr]:
