@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from bandits.fast_paths import has_user_methods
-from bandits.numerics.streams import Streams
+from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import IntArray
 from bandits.simulation.attribute_paths import Path
 from bandits.simulation.checking.effects import ARGUMENT, Effects, Write, find_effects
@@ -113,6 +113,7 @@ def _step_reads_round(of: Spec) -> bool:
     round_name = function.__code__.co_varnames[1]
     steps = list(dis.get_instructions(function))
     loads = [i for i, step in enumerate(steps) if "LOAD_FAST" in step.opname and round_name in np.ravel(step.argval)]
+    loads = [i for i in loads if not (steps[i - 1].opname == "LOAD_ATTR" and hasattr(Stream, steps[i - 1].argval))]
     return any(step.opname in _ARITHMETIC for i in loads for step in steps[i + 1 : i + 4])
 
 

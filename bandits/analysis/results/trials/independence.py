@@ -92,7 +92,10 @@ def _diagnose(log: Records, variant: Variant) -> list[_Finding]:
     findings = []
     metrics = [metric for trial in variant.trials for metric in log.metrics(trial)]
     if seed := find_shared_seed(parts):
-        remedy = "Remove the fixed seed, or use batch.seed32, as in TrainingArguments(seed=batch.seed32)."
+        remedy = (
+            "Remove the fixed seed, or use batch.seed32, as in TrainingArguments(seed=batch.seed32). "
+            "Draw fixed data from a generator of its own, such as np.random.RandomState(0)."
+        )
         findings.append(_Finding(f"share {seed}, {_AS_ONE} {remedy}", metrics))
     elif not variant.first.control:  # a control is often a constant
         findings += _diagnose_values(log, stored)
