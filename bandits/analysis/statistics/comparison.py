@@ -140,7 +140,7 @@ class Comparison:
         effect_size: Gain in standard deviations of the paired difference (Cohen's d_z; pooled where not paired).
         p: Two-sided p-value of equal means: paired t test, or Welch's.
         p_holm: The same, corrected by Holm for all pairs of the family.
-        family: Number of pairs compared on this environment: the family over which p_holm is corrected.
+        family: Number of pairs compared on this environment. p_holm is corrected over those that have a test.
         alpha: Bound on the probability of separating any equal pair of the family.
         separated: Whether the difference is significant: p_holm is at most alpha.
         replications: Pairs of replications; the smaller sample if not paired. Replays of one click log are not
