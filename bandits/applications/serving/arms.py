@@ -35,7 +35,10 @@ class Absence:
 
     def __init__(self, problem: Problem, build: Callable[[Problem], Agent]) -> None:
         self._mask = np.zeros((problem.n_arms, MIN_LANES), dtype=np.bool_)
-        self.twin = build(problem.replace(absent=lambda t: self._mask))
+        self.twin = build(problem.replace(absent=self._get_mask))
+
+    def _get_mask(self, t: int) -> BoolArray:
+        return self._mask
 
     def follow(self, agent: Agent) -> None:
         """Copy the agent's state to the twin, except boolean flags, which say whether arms can be absent."""
