@@ -6,7 +6,7 @@ import random
 import sys
 import warnings
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from functools import partial
+from functools import cached_property, partial
 from types import BuiltinMethodType, FunctionType, MemberDescriptorType, MethodType
 from typing import Any, cast
 
@@ -436,6 +436,8 @@ def _look_up_member(bases: Sequence[type], name: str) -> object:
 
 
 def _require_plain_attribute(name: str, member: object) -> None:
+    if isinstance(member, cached_property) and is_built_in(member.func):  # a constant, such as ``view.network``
+        return
     if hasattr(member, "__get__") and not isinstance(member, MemberDescriptorType):
         remedy = None if inspect.isfunction(member) else "use a plain attribute"
         raise NotCompilable(describe_obstacle(f"this use of the {type(member).__name__} {name}", remedy))
