@@ -73,10 +73,15 @@ def _takes_lane_networks(cell: Cell, problem: Problem) -> bool:
     entry = cell.agent.entries[0]
     if problem.network is None or "active_links" in problem.network.faults:
         return False
-    if not entry.abilities.plays_population or (entry.built_in and entry.abilities.shares_outside_network):
+    if not may_send_messages(entry):
         return True
     takes = getattr(entry.target, "_takes_lane_networks", None)
     return entry.built_in and takes is not None and bool(takes(cell, problem))
+
+
+def may_send_messages(entry: Entry) -> bool:
+    """Return whether an agent may use the network, unlike independent copies and the baselines that bypass it."""
+    return entry.abilities.plays_population and not (entry.built_in and entry.abilities.shares_outside_network)
 
 
 def _takes_graph_per_replication(entry: Entry) -> bool:
