@@ -15,7 +15,7 @@ def count_lanes(player, **network):
 def test_only_dense_drawn_networks_that_an_agent_uses_make_a_batch_smaller():
     n_edges = 300 * 299 * 0.5
 
-    assert count_lanes("sharing_ucb", edge_probability=0.5, draw="each") * n_edges < 600_000
-    assert count_lanes("sharing_ucb", edge_probability=0.02, draw="each") == 64
-    assert count_lanes("sharing_ucb", edge_probability=0.5) == 64
+    assert count_lanes("consensus_ucb", edge_probability=0.5, draw="each") * n_edges < 600_000
+    assert count_lanes("consensus_ucb", edge_probability=0.02, draw="each") == 64
+    assert count_lanes("consensus_ucb", edge_probability=0.5) == 64
     assert count_lanes("ucb1", edge_probability=0.5, draw="each") == 64
