@@ -4,6 +4,7 @@ import operator
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import combinations
 from typing import Any
 
 import numpy as np
@@ -64,7 +65,15 @@ def _find_duplicate_title(specs: Sequence[Spec]) -> str | None:
         return None
     distinct = {id(spec): spec for spec in specs}.values()
     label_counts = Counter(label for spec in distinct for label in {spec.label, spec.full_label})
-    return next((title for title in titles if label_counts[title] > 1), None)
+    repeated = (title for title in titles if label_counts[title] > 1)
+    return next((title for title in repeated if not _may_share_title(title, distinct)), None)
+
+
+def _may_share_title(title: str, specs: Iterable[Spec]) -> bool:
+    """Return whether the specifications with this label are titled agents in separate groups."""
+    namesakes = [spec for spec in specs if title in (spec.label, spec.full_label)]
+    are_titled_agents = all(spec.kind == "agent" and spec.title for spec in namesakes)
+    return are_titled_agents and not any(first.meets(second) for first, second in combinations(namesakes, 2))
 
 
 def check_integer(name: str, value: Any, low: int, high: int) -> int:

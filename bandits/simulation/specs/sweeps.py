@@ -6,7 +6,6 @@ from itertools import islice, product
 from typing import Any
 
 from ...errors import BadParameter, did_you_mean
-from ...names.arrays import has_labels
 from .parameters import outline_value
 from .spec.entry import is_user_defined
 from .spec.nesting import INNER
@@ -76,7 +75,8 @@ def check_count(target: str, copies: int) -> None:
 
 
 def check_pairs(name: str, tied: Sequence[Rows], environments: Sequence[Spec], agents: Sequence[Spec]) -> None:
-    """Refuse an experiment with more than `MAX_CELLS` pairs that are to play."""
+    """Refuse an experiment with more than `MAX_CELLS` pairs that are to play, or with two pairs of one label."""
+    _check_shared_titles(environments, agents)
     if len(environments) * len(agents) <= MAX_CELLS:
         return
     pairs = (pair for pair in product(environments, agents) if should_play(tied, *pair))
@@ -85,6 +85,20 @@ def check_pairs(name: str, tied: Sequence[Rows], environments: Sequence[Spec], a
             f"'{name}' has {len(agents):,} agents on {len(environments):,} environments, but the limit is "
             f"{MAX_CELLS:,} pairs: {_REMEDY}"
         )
+
+
+def _check_shared_titles(environments: Sequence[Spec], agents: Sequence[Spec]) -> None:
+    """Refuse an environment on which two agents of separate groups meet under one title."""
+    distinct = {id(spec): spec for spec in agents if spec.title and spec.groups}.values()
+    title_counts = Counter(spec.title for spec in distinct)
+    namesakes = [spec for spec in distinct if title_counts[spec.title] > 1]
+    for environment in environments if namesakes else ():
+        for title, n_players in Counter(spec.title for spec in namesakes if spec.meets(environment)).items():
+            if n_players > 1:
+                raise BadParameter(
+                    f"{n_players} agents on {environment.label} are called '{title}': put the environment into the "
+                    "group of one agent, or give each agent its own title"
+                )
 
 
 def expand_specs(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
@@ -124,7 +138,19 @@ def expand_spec(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
     distinct: dict[Hashable, Spec] = {}  # the rows of a joint sweep may differ for other specifications only
     for copy in copies:
         distinct.setdefault(make_hashable(copy), copy)
-    return list(distinct.values())
+    _check_rows_differ(distinct.values(), paths.values())
+    return _number_equal_titles(list(distinct.values()))
+
+
+def _check_rows_differ(copies: Collection[Spec], paths: Collection[str]) -> None:
+    """Refuse copies that a joint sweep cannot tell apart: it pairs by the stored value, which has only the edges."""
+    owners = ([find_owner(copy, path) for path in paths] for copy in copies)
+    rows = {make_hashable([[owner.given.get(name), owner.types.get(name)] for owner, name in row]) for row in owners}
+    if len(rows) < len(copies):
+        raise BadParameter(
+            f"two values of {', '.join(paths)} in a joint sweep differ only in directions, weights or names: give each "
+            "environment its own agents with in_group"
+        )
 
 
 def find_paths(spec: Spec, targets: Iterable[str]) -> dict[str, str]:
@@ -195,17 +221,29 @@ def make_hashable(value: Any) -> Hashable:
 
 def write_row(row: Mapping[str, Any], specs: Sequence[Spec]) -> dict[str, Any]:
     """Return a row of a joint sweep as the data that its agents and environments store, for `should_play`."""
-    data = dict(row)
+    return dict(to_json_data({target: _write_value(row, target, specs) for target in row}))
+
+
+def _write_value(row: Mapping[str, Any], target: str, specs: Sequence[Spec]) -> Any:
+    """Return a value as the copies for its row store it, such as a graph's edges, or means in the order of the arms."""
+    value = row[target]
+    candidates = []
     for spec in specs:
-        paths = find_paths(spec, row)
-        for target, path in paths.items():
+        for path in find_paths(spec, [target]).values():
             owner, parameter = find_owner(spec, path)
             if owner.types.get(parameter):
-                data[target] = outline_value(row[target])
-            elif has_labels(row[target]) and parameter in owner.given:  # the value is stored in the order of the arms
-                copy = spec.with_parameters(**{paths[other]: row[other] for other in paths})
-                data[target] = find_owner(copy, path)[0].given[parameter]
-    return dict(to_json_data(data))
+                return outline_value(value)
+            if isinstance(stored := owner.given.get(parameter), list | dict | str):
+                candidates.append((spec, path, make_hashable(stored), stored))
+
+    if isinstance(value, list | str) and any(key == make_hashable(value) for _, _, key, _ in candidates):
+        return value  # as when the row is read from a run
+    for spec, path, key, stored in candidates:
+        (copy,) = expand_spec(spec, [row])
+        owner, parameter = find_owner(copy, path)
+        if make_hashable(owner.given.get(parameter)) == key:
+            return stored
+    return value
 
 
 def should_play(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:

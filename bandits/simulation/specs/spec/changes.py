@@ -1,6 +1,7 @@
-"""Copies of a specification with other parameters, as sweeps make them."""
+"""Copies of a specification with other parameters, as sweeps make them, or with a title or coordinates."""
 
 import dataclasses
+import math
 from collections.abc import Iterable, Mapping
 from inspect import isfunction
 from typing import Any
@@ -10,6 +11,7 @@ from ....plugins.secret_digests import mark_secrets
 from ....text.labels import as_call, drop_last_settings, get_parts, get_title
 from ..classes import read_parameters
 from ..parameters import outline_value
+from ..values import to_plain_data
 from .entry import get_class_attribute, is_user_defined, list_aliases, select_entry
 from .fields import SpecFields, fill_fields
 from .nesting import list_nested_parameters, read_nested_spec
@@ -27,6 +29,25 @@ def add_delays[S: SpecFields](spec: S, arrivals: Mapping[str, Any]) -> S:
                 reason = "it only has a message_delay. Use multi_agent(of=bernoulli(means=[...]), n_learners=...)"
             raise BadParameter(f"rewards of {format_label(spec)} cannot be delayed: {reason}")
     return change_parameters(spec, arrivals)
+
+
+def add_coordinates[S: SpecFields](spec: S, coordinates: Mapping[str, Any]) -> S:
+    """Return a copy with further coordinates, as plain data."""
+    values = to_plain_data(coordinates)
+    for name, value in values.items():
+        if not name.isidentifier():
+            raise BadParameter(f"a coordinate needs a name of letters, digits and underscores, got {name!r:.60}")
+        is_text = isinstance(value, str) and value.strip() and value.isprintable()
+        if not is_text and not (isinstance(value, int | float) and math.isfinite(value)):
+            raise BadParameter(f"the coordinate {name} must be a finite number or one line of text, got {value!r:.60}")
+    return dataclasses.replace(spec, coordinates={**spec.coordinates, **values})
+
+
+def collect_coordinates(spec: SpecFields) -> dict[str, Any]:
+    """Return the coordinates of a specification and of the nested ones. Of two with one name, the outer one counts."""
+    nested = [value for value in spec.given.values() if isinstance(value, SpecFields) and value.kind == spec.kind]
+    inner = {name: value for each in nested for name, value in collect_coordinates(each).items()}
+    return mark_secrets({**inner, **spec.coordinates})
 
 
 def get_typed_title(spec: SpecFields) -> str:

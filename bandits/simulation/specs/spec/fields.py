@@ -43,6 +43,7 @@ class SpecFields:
     labels: Record = field(default_factory=dict, compare=False)
     input_notes: Mapping[str, InputNote] = field(default_factory=dict, compare=False)
     title_parts: LabelParts | None = field(default=None, compare=False)
+    coordinates: Mapping[str, float | str] = field(default_factory=dict, compare=False)
 
     @staticmethod
     @abstractmethod

@@ -22,7 +22,7 @@ from ..classes import read_parameters
 from ..library_values import CODECS, Codec
 from ..values import format_for_label, to_json_data
 from . import construction, keys, nesting, resolution, stored_form, texts
-from .changes import add_delays, change_parameters, set_title
+from .changes import add_coordinates, add_delays, change_parameters, set_title
 from .entry import list_aliases, select_entry
 from .fields import SpecFields, SpecKind
 from .given import read_given
@@ -40,6 +40,7 @@ class Spec(SpecFields):
         given: Parameters that were given, as plain data; also ``version``, if one was asked for.
         title: Name in tables and figures, or None; see `named`.
         groups: The groups of an experiment that the spec belongs to; see `in_group`.
+        coordinates: The user's own axes of tables and figures; see `with_coordinates`.
         release: The release whose versions the classes must have; see `Experiment`.
     """
 
@@ -155,7 +156,7 @@ class Spec(SpecFields):
             raise BadParameter(f"{self.label} has delayed or missing rewards in two layers: state them in one")
         return outer or inner
 
-    # --- Titles and groups
+    # --- Titles, coordinates and groups
 
     @property
     def label(self) -> str:
@@ -179,11 +180,30 @@ class Spec(SpecFields):
             raise BadParameter(f"a title must be one line of text, got {title!r}")
         return dataclasses.replace(self, title=title.strip(), changed={}, title_parts=None)
 
+    def with_coordinates(self, **coordinates: float | str) -> Spec:
+        """Return a copy with further coordinates: numbers or texts that ``against`` and `Log.pivot` take as axes.
+
+        A run stores the coordinates, which change no key and no number. A layer, and an agent with an inner agent, also
+        has the coordinates of the specification inside.
+
+        Raises:
+            BadParameter: A value is no finite number and no line of text.
+
+        Example:
+            >>> from bandits import environment, simulate
+            >>> means = {n: [0.6] * n + [0.3] * (4 - n) for n in (1, 2)}
+            >>> worlds = [environment("bernoulli", means=means[n]).with_coordinates(optimal_arms=n) for n in means]
+            >>> simulate(worlds, "ucb1", horizon=20, replications=2).pivot("optimal_arms").columns.tolist()
+            [1, 2]
+        """
+        return add_coordinates(self, coordinates)
+
     def in_group(self, *groups: str) -> Spec:
         """Return a copy that belongs to these groups, to give the environments of an experiment their own agents.
 
         An agent plays the environments that share a group with it. An agent without a group plays every environment,
-        and an environment without one is played by every agent. Groups change no key and no number.
+        and an environment without one is played by every agent. Groups change no key and no number. Agents that
+        share no environment may share a title, and are then one curve in a figure against a coordinate.
 
         Raises:
             BadParameter: No group is given, or one is not a name.
@@ -260,6 +280,8 @@ class Spec(SpecFields):
         spec = Spec(**stored_form.read_fields(kind, {**data, **restored}))
         if data.get("groups"):
             spec = spec.in_group(*data["groups"])
+        if data.get("own_coordinates"):
+            spec = add_coordinates(spec, data["own_coordinates"])
         if data.get("title") is None:
             return spec
         spec = spec.named(data["title"])

@@ -21,7 +21,8 @@ from .resolution import list_declared_forms, list_recorded
 from .texts import get_title_label
 
 _COPIED_FIELDS = ("defaults", "version", "release", "labels", "input_notes")
-_KNOWN_FIELDS = ("name", "parameters", "title", "title_parts", "groups", "types", *_COPIED_FIELDS)
+_DESCRIPTIONS = ("title_parts", "own_coordinates")  # in no key, however deeply nested
+_KNOWN_FIELDS = ("name", "parameters", "title", *_DESCRIPTIONS, "groups", "types", *_COPIED_FIELDS)
 
 
 def write_fields(spec: SpecFields) -> dict[str, Any]:
@@ -37,6 +38,7 @@ def write_fields(spec: SpecFields) -> dict[str, Any]:
     optional = {
         "title": spec.title,
         "title_parts": None if get_parts(title) == get_parts(make_title(title)) else export_label(title),
+        "own_coordinates": dict(spec.coordinates) or None,
         "version": spec.version,
         "groups": list(spec.groups) or None,
         "types": types or None,
@@ -48,22 +50,22 @@ def write_fields(spec: SpecFields) -> dict[str, Any]:
 
 
 def drop_remarks(stored: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a stored form for a key that hashes it: without the notes of its layers, and the parts of any title."""
-    fields = {name: _drop_title_parts(value) for name, value in stored.items() if name not in REMARKS}
+    """Return a stored form for a key that hashes it: without the notes of its layers, coordinates and title parts."""
+    fields = {name: value for name, value in _drop_descriptions(stored).items() if name not in REMARKS}
     inner = stored["parameters"].get("of")
     if isinstance(inner, Mapping) and "parameters" in inner:
         fields["parameters"] |= {"of": drop_remarks(inner)}
     return fields
 
 
-def _drop_title_parts(stored: Any) -> Any:
+def _drop_descriptions(stored: Any) -> Any:
     if not isinstance(stored, Mapping):
         return stored
-    return {name: _drop_title_parts(value) for name, value in stored.items() if name != "title_parts"}
+    return {name: _drop_descriptions(value) for name, value in stored.items() if name not in _DESCRIPTIONS}
 
 
 def read_fields(kind: SpecKind, data: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the arguments of `Spec` for a stored form, without the title and groups, which `Spec` checks itself.
+    """Return the arguments of `Spec` for a stored form, without the title, coordinates and groups.
 
     Raises:
         BadParameter: A field or a release is unknown.

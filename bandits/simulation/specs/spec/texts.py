@@ -65,6 +65,8 @@ def format_declaration(spec: SpecFields) -> str:
     text = f"{spec.kind}({', '.join([repr(spec.name), *values])})"
     if spec.title is not None:
         text += f".named({spec.title!r})"
+    if spec.coordinates:
+        text += "." + format_call("with_coordinates", {name: repr(value) for name, value in spec.coordinates.items()})
     if spec.groups:
         text += f".in_group({', '.join(map(repr, spec.groups))})"
     return text
