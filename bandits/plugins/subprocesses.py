@@ -10,15 +10,15 @@ import multiprocessing.spawn
 import os
 import pickle
 import sys
-import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from multiprocessing.reduction import ForkingPickler
-from types import CodeType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from ..system.scopes import replace_environment
 from .library_state import reduce_vectorizer
+from .sources import is_installed
 
 
 def read_start_method() -> str | None:
@@ -27,19 +27,29 @@ def read_start_method() -> str | None:
     return None if method == multiprocessing.get_all_start_methods()[0] else method
 
 
-def prepare_subprocesses(start_method: str | None) -> None:
-    """Prepare a worker for the processes that the user's code starts, given the driver's `read_start_method`.
+def prepare_subprocesses(start_method: str | None, modules: Iterable[str]) -> None:
+    """Prepare a worker for the processes that the user's code starts.
 
-    On Linux the default is to fork. A fork server would outlive the trial that has started it, and its processes would
-    import torch and the user's files in every epoch.
+    A fork server preloads torch, this package and the user's libraries, or each epoch would import them again.
+
+    Args:
+        start_method: The driver's `read_start_method`.
+        modules: Names of the user's modules.
     """
-    if sys.platform == "linux":  # `set_start_method` would forbid a trial to choose a method
-        vars(multiprocessing.context._default_context)["_default_context"] = multiprocessing.get_context("fork")
-        warnings.filterwarnings("ignore", ".*is multi-threaded, use of fork", DeprecationWarning)
+    own_modules = [name for name in list(sys.modules) if name.startswith("bandits.")]
+    multiprocessing.set_forkserver_preload(["torch", *own_modules, *_list_libraries(modules), "__main__"])
     if start_method in multiprocessing.get_all_start_methods():
         multiprocessing.set_start_method(start_method, force=True)
     _send_variables_to_children()
     _enable_pickling_by_value()
+
+
+def _list_libraries(modules: Iterable[str]) -> list[str]:
+    """Return the installed modules whose classes and functions these modules name, or which they name themselves."""
+    values = [value for name in modules for value in getattr(sys.modules.get(name), "__dict__", {}).values()]
+    names = [value.__name__ for value in values if isinstance(value, ModuleType)]
+    names += [str(value.__module__) for value in values if isinstance(value, type | FunctionType)]
+    return list(filter(is_installed, dict.fromkeys(names)))
 
 
 @cache

@@ -136,7 +136,7 @@ class UserCode:
 
         make_importable(self.modules)
         receive_code(self.callables)
-        prepare_subprocesses(self.start_method)
+        prepare_subprocesses(self.start_method, [plugin.module for plugin in self.plugins])
         # A pool's worker runs the script that defines these entries, too.
         registered = {(entry.kind, entry.name) for entry in list_loaded_entries() if not entry.built_in}
         for definition in self.definitions:
