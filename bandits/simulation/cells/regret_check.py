@@ -5,6 +5,8 @@ shows what these arms pay. The arms of the copies are independent, so a standard
 the means change over time.
 """
 
+import ast
+import inspect
 import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
@@ -16,8 +18,8 @@ import numpy as np
 from ...errors.doubts import silence_warnings
 from ...numerics.streams import Streams
 from ...protocol import FloatArray, IntArray
+from ..checking.used_names import parse_function
 from ..plain.environment import PlainEnvironment, is_plain_environment
-from ..plain.review import names_reward_second
 from ..specs import Spec
 
 _SIZES = ((4, 64), (32, 1000))  # lanes and rounds: the small sample clears most environments
@@ -66,7 +68,7 @@ def _find_fault(build: Callable[[int], PlainEnvironment], horizon: int, sizes: S
         environment = build(lanes)
         if not environment.has_undeclared_regret:
             return None
-        if names_reward_second(environment.binding.make):
+        if _names_reward_second(environment.binding.make):
             return "it is named reward, and the reward must come first"
         first = _play_random_arms(environment, lanes, horizon, rounds, 0)
         second = _play_random_arms(build(lanes), lanes, horizon, len(first.arms), 1)
@@ -82,6 +84,15 @@ def _find_fault(build: Callable[[int], PlainEnvironment], horizon: int, sizes: S
         if time.monotonic() - start > _MAX_SECONDS / 4:  # the large sample has many more objects to construct
             break
     return fault
+
+
+def _names_reward_second(make: object) -> bool:
+    """Return whether ``step`` always returns a pair such as ``state, reward``, which no sample would show."""
+    step = inspect.unwrap(getattr(make, "step", make))
+    trees = parse_function(step) if inspect.isfunction(step) else []
+    results = [node.value for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Return)]
+    pairs = [[*map(ast.unparse, result.elts)] if isinstance(result, ast.Tuple) else [] for result in results]
+    return bool(pairs) and all(pair[1:] in (["reward"], ["self.reward"]) and "reward" not in pair[0] for pair in pairs)
 
 
 def _play_random_arms(environment: PlainEnvironment, lanes: int, horizon: int, rounds: int, seed: int) -> _Sample:

@@ -1,13 +1,10 @@
 """The parameters that a constructor or method passes on to its parent class through ``*args`` and ``**kwargs``."""
 
-import ast
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from inspect import Parameter, isfunction
-from itertools import pairwise, takewhile
-from types import FunctionType, MethodType
+from types import MethodType
 
 from ...system.signatures import read_signature
-from ..checking.used_names import parse_function
 from .roles import ROLES, is_name_for_role
 
 _RANDOMNESS = {"seed", "rng"}
@@ -43,67 +40,13 @@ def has_kind(parameters: Sequence[Parameter], kind: object) -> bool:
 
 
 def _list_parent_signatures(cls: type, name: str) -> Iterator[list[Parameter]]:
-    """Yield the parameters of each definition that a method overrides, apart from those that the subclass fills.
-
-    Those of built-in classes on arrays stay out.
-    """
+    """Yield the parameters of each definition that a method overrides. Those of built-in classes on arrays stay out."""
     definitions = [vars(base)[name] for base in cls.__mro__ if name in vars(base)]
-    for caller, function in pairwise(definitions):
-        if not isfunction(function):
-            continue
+    for function in filter(isfunction, definitions[1:]):
         parameters = read_signature(MethodType(function, cls)).parameters
         if str(function.__module__).startswith("bandits.") and "streams" in parameters:
             return
-        filled = _list_filled_names(cls, caller, list(parameters)) if isfunction(caller) else set()
-        defaults = dict(_list_own_defaults(caller)) if isfunction(caller) else {}
-        packed = [p for p in parameters.values() if p.kind in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
-        named = [p for p in parameters.values() if p not in packed and p.name not in filled]
-        yield [p.replace(default=defaults.get(p.name, p.default)) for p in named] + packed
-
-
-def _list_filled_names(cls: type, caller: FunctionType, names: Sequence[str]) -> set[str]:
-    """Return the parent's parameters that a method passes itself, as by ``super().__init__(c=2, **kwargs)``."""
-    filled: set[str] = set()
-    removed: set[str] = set()
-    for node in _walk(caller):
-        match node:
-            case ast.Call(ast.Attribute(owner, name), arguments, keywords) if name == caller.__name__:
-                n = len(list(takewhile(lambda argument: not isinstance(argument, ast.Starred), arguments)))
-                n -= n > 0 and not isinstance(owner, ast.Call)  # Parent.__init__ also gets self
-                if any(keyword.arg is None for keyword in keywords):
-                    filled.update(names[:n], filter(None, (keyword.arg for keyword in keywords)))
-                for keyword in keywords:
-                    filled.update(() if keyword.arg else _read_preset(cls, caller, keyword.value))
-            case ast.Call(ast.Attribute(attr="pop"), [ast.Constant(str() as name), *_]):
-                removed.add(name)
-    return filled - removed
-
-
-def _read_preset(cls: type, caller: FunctionType, node: ast.expr) -> Mapping[str, object]:
-    """Return the dict of the module or the class that an expression names; an empty one for any other expression."""
-    preset = None
-    match node:
-        case ast.Name(name) if name not in caller.__code__.co_varnames:
-            preset = caller.__globals__.get(name)
-        case ast.Attribute(attr=name):
-            preset = getattr(cls, name, None)
-    return preset if isinstance(preset, Mapping) else {}
-
-
-def _list_own_defaults(caller: FunctionType) -> Iterator[tuple[object, object]]:
-    """Yield each name and default, as of ``kwargs.setdefault("c", 2)``, ``pop("c", 2)`` or ``{"c": 2, **kwargs}``."""
-    for node in _walk(caller):
-        match node:
-            case ast.Call(ast.Attribute(attr="setdefault" | "pop"), [ast.Constant(name), ast.Constant(default)]):
-                yield name, default
-            case ast.Dict([*keys, None], values):
-                for key, value in zip(keys, values, strict=False):
-                    if isinstance(key, ast.Constant) and isinstance(value, ast.Constant):
-                        yield key.value, value.value
-
-
-def _walk(function: FunctionType) -> Iterator[ast.AST]:
-    return (node for tree in parse_function(function) for node in ast.walk(tree))
+        yield list(parameters.values())
 
 
 def _select_new(inherited: Sequence[Parameter], own: Sequence[Parameter]) -> list[Parameter]:

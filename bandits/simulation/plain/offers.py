@@ -21,6 +21,17 @@ class NeedsSideObservations(UnsupportedProblem):
     """A plain class takes ``observations``, and its problem has none."""
 
 
+class NeedsListedName(UnsupportedProblem):
+    """An argument has a synonym of the context, such as ``state``, and the problem has no context of that form."""
+
+
+_ERROR_CLASSES: dict[str, type[UnsupportedProblem]] = {
+    "observations": NeedsSideObservations,
+    "adjacency": NeedsSideObservations,
+    "features": NeedsListedName,
+}
+
+
 def list_offered_roles(place: str, problem: Problem | None) -> tuple[str, ...]:
     """Return the roles of "act" or "update" beside action and reward. Without `Problem.info`, that name is free."""
     has_info = problem is None or problem.info is not None
@@ -140,7 +151,7 @@ def _fit_to_problem(
         reason = "needs features for each arm, but here all arms share one context: take 'context', or run it on linear"
         reasons = dict.fromkeys(("arm_features", "chosen_features"), reason)
     elif call.names.get("features", "arm_features") != "arm_features":
-        raise UnsupportedProblem(
+        raise NeedsListedName(
             f"each arm has its own features here, and '{call.names['features']}' of {format_signature(function)} "
             "does not say in which form: name it arm_features for shape (K, d), context for (d, K), or in update "
             "chosen_features for (d,)"
@@ -152,7 +163,7 @@ def _fit_to_problem(
         if role in _WHY_NOT_RETURNED and not is_returned(role, problem):
             reasons[role] = _WHY_NOT_RETURNED[role]
         if role in reasons:
-            error_class = NeedsSideObservations if role in ("observations", "adjacency") else UnsupportedProblem
+            error_class = _ERROR_CLASSES.get(role, UnsupportedProblem)
             raise error_class(f"'{call.names[role]}' of {format_signature(function)} {reasons[role]}")
 
     unneeded = {"available", "absent"} if problem.absent is None else set()

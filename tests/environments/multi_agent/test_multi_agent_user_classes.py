@@ -196,21 +196,21 @@ def test_learners_with_separate_bandits_get_no_note():
     assert make_team(OnArrays, n_bandits=4).build(Streams(0, 2)).note is None
 
 
-def test_context_parameter_with_the_name_from_act_gets_the_context_with_one_note(recwarn):
+def test_context_parameter_with_a_synonym_gets_the_context_with_one_note(recwarn):
     class Shopper:
         def __init__(self, view):
             self.seen = []
 
-        def act(self, t, shelf):
+        def act(self, t, state):
             return 0
 
-        def update(self, t, arm, reward, shelf):
-            self.seen.append(shelf)
+        def update(self, t, arm, reward, state):
+            self.seen.append(state)
 
     (played,) = step_through(make_team(LINEAR), Shopper, horizon=1)
 
     assert (played.agent[2].seen[0] == played.context[..., 2]).all()
-    assert [str(warning.message).count("'shelf' as context") for warning in recwarn] == [1]
+    assert [str(warning.message).count("'state' as context") for warning in recwarn] == [1]
 
 
 class WithUsers(OnArrays):

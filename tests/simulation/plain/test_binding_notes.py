@@ -1,7 +1,6 @@
 """Guesses about plain classes are said once, and a user's helpers stay the user's own."""
 
 import json
-import random
 import warnings
 
 import numpy as np
@@ -91,7 +90,7 @@ def test_guesses_are_said_once_in_a_sweep():
 
 @pytest.mark.parametrize(
     ("signature", "gets_round"),
-    [("epsilon=0.1", False), ("c=1", False), ("step=0.1", False), ("greedy=False", False), ("n", True)],
+    [("epsilon=0.1", False), ("c=1", False), ("step=0.1", False), ("greedy=False", False), ("time", True)],
 )
 def test_option_of_a_learner_is_no_round(signature, gets_round):
     name = signature.partition("=")[0]
@@ -103,17 +102,18 @@ def test_option_of_a_learner_is_no_round(signature, gets_round):
     assert [f"'{name}' as t" in note for note in notes] == [True] * gets_round
 
 
-def test_learner_gets_its_arguments_by_position():
-    seen = []
-    methods = {
-        "act": lambda self, t, obs: 2 if obs is None else 0,
-        "update": lambda self, t, value, y: seen.append(value),
-    }
-
-    _, (note,) = play(TEAM, extend(Learner, **methods, **MESSAGING))
-
-    assert set(seen) == {2}
-    assert "'obs' as context, 'value' as arm and 'y' as reward" in note
+@pytest.mark.parametrize(
+    ("methods", "message"),
+    [
+        ({"act": lambda self, n: 2}, "'n', whose meaning is unknown. The engine fills the names t"),
+        ({"act": lambda self, t, obs: 2}, "'obs', whose meaning is unknown"),
+        ({"update": lambda self, t, value, y: None}, "'y', whose meaning is unknown"),
+        ({"update": lambda self, t, arm, loss: None}, "takes a loss"),
+    ],
+)
+def test_learner_gets_no_argument_by_position(methods, message):
+    with pytest.raises(BadParameter, match=message):
+        play(TEAM, extend(Learner, **methods, **MESSAGING))
 
 
 def test_messages_in_another_order_are_refused():
@@ -244,20 +244,14 @@ def test_reset_may_draw_equal_numbers():
     assert player.act(1).tolist() == [0]
 
 
-@pytest.mark.parametrize("first_draw", [lambda rng: rng.random(), lambda rng: random.Random(rng).random()])
-def test_error_of_a_constructor_reaches_the_user(first_draw):
-    def construct(self, rng):
-        first_draw(rng)
-        raise ValueError("the rates exceed 1")
+@pytest.mark.parametrize(("name", "is_reset"), [("_length", True), ("seed", False)])
+def test_environment_is_reset_unless_its_constructor_begins_with_the_seed(name, is_reset):
+    calls = []
+    cls = extend(World, __init__=eval(f"lambda self, {name}: None"), reset=lambda self: calls.append(1))
 
-    with pytest.raises(BadParameter, match="the rates exceed 1"):
-        play(extend(World, __init__=construct), Agent)
+    environment(cls, **{name: 5}).build(Streams(0, 1))
 
-
-def test_number_in_place_of_a_generator_is_said():
-    _, notes = play(extend(World, __init__=lambda self, rng: setattr(self, "rng", random.Random(rng))), Agent)
-
-    assert notes == ["Mine: 'rng' gets a number, since a generator failed: name it seed"]
+    assert bool(calls) == is_reset
 
 
 # Helpers
@@ -305,21 +299,7 @@ def test_trace_leaves_the_plays_of_a_helper_propensities_alone(propensities, is_
     )
 
 
-@pytest.mark.parametrize(
-    ("step", "regret"),
-    [
-        (lambda self, action: Feedback(float(MEANS[action]), 1.0), 8),  # fails for several arms
-        (lambda self, action: ([MEANS[arm] for arm in action], np.ones(4)), 32),  # fails for one arm
-    ],
-)
-def test_attribute_n_learners_has_the_reading_that_works(step, regret):
-    rows, notes = play(extend(World, n_learners=4, step=step), Agent)
-
-    assert rows["regret"].tolist() == [regret] * 3
-    assert any("name its parameter arm or arms" in note for note in notes)
-
-
-def test_attribute_n_learners_with_both_readings_gets_a_question():
+def test_attribute_n_learners_with_another_name_of_the_arm_is_refused():
     with pytest.raises(BanditsError, match=r"has n_learners = 4.*Name the parameter arm or arms"):
         play(extend(World, n_learners=4, step=lambda self, action: (MEANS[action], 1 - MEANS[action])), Agent)
 

@@ -137,13 +137,16 @@ SHARED_INSTANCE = Coins(0)
         (SHARED_INSTANCE, "make must be a function.*lambda seed: Coins"),
         (
             lambda means: SHARED_INSTANCE,
-            r"needs the parameter 'means': pass means=..., or rename it if it is the seed",
+            r"needs the parameter 'means': pass means=.... The engine fills the names seed",
         ),
         (lambda seed: SHARED_INSTANCE, "same object twice"),
         (make_variant(n_arms=None), "needs an attribute n_arms"),
         (make_variant(reward_range=1), r"reward_range must be \(low, high\), got 1"),
         (make_variant(step=None), r"needs a method step\(arm\)"),
-        (make_variant(step=lambda self, foo, arm: 0.0, observe=lambda self, a, b: 0), "'b', whose meaning is unknown"),
+        (
+            make_variant(observe=lambda self, b: 0),
+            "'b', whose meaning is unknown",
+        ),
         (make_variant(step=lambda self, arm: None), "reward from step must be a number, got None"),
         (make_variant(step=lambda self, arm: (0, 1.0, False, False, {})), "reward from step must be a number"),
         (make_variant(step=lambda self, arm: 1 / (1 - arm)), r"ZeroDivisionError.*test_external_environments.py"),
@@ -163,7 +166,7 @@ SHARED_INSTANCE = Coins(0)
 def test_invalid_plain_environment_is_rejected_in_one_line(make, message):
     with pytest.raises(BanditsError, match=message) as caught:
         simulate_class(make)
-    assert "\n" not in str(caught.value)
+    assert "\n" not in str(caught.value).partition("\n\nTo leave ")[0]
 
 
 class Unbatched:

@@ -65,71 +65,16 @@ class FixesHorizon(Parent):
         super().__init__(horizon=50, **kwargs)
 
 
-class FixesArms(Parent):
-    def __init__(self, **kwargs):
-        Parent.__init__(self, 7, **kwargs)
+class NamesArguments(Parent):
+    def __init__(self, n_arms, c=2.0):
+        super().__init__(n_arms, c, horizon=50)
 
 
-class DoublesHorizon(Parent):
-    def __init__(self, **kwargs):
-        super().__init__(horizon=2 * kwargs.pop("horizon"), **kwargs)
+def test_argument_that_the_subclass_passes_too_is_refused_with_the_remedy():
+    with pytest.raises(BadParameter, match=r"passes n_arms and horizon through \*\*kwargs.*name the other arguments"):
+        play(FixesHorizon)
 
-
-PRESET = {"horizon": 50}
-
-
-class NotesHorizon(Parent):
-    def __init__(self, **kwargs):
-        super().__init__(horizon=50, **kwargs)
-        self.settings = {"horizon": 50}
-
-
-class UnpacksGlobal(Parent):
-    def __init__(self, **kwargs):
-        super().__init__(**PRESET, **kwargs)
-
-
-class UnpacksAttribute(Parent):
-    preset = PRESET
-
-    def __init__(self, **kwargs):
-        super().__init__(**self.preset, **kwargs)
-
-
-@pytest.mark.parametrize(
-    ("cls", "given"),
-    [
-        *((cls, (3, 2.0, 50)) for cls in (FixesHorizon, NotesHorizon, UnpacksGlobal, UnpacksAttribute)),
-        (FixesArms, (7, 2.0, 5)),
-        (DoublesHorizon, (3, 2.0, 10)),
-    ],
-)
-def test_argument_that_the_subclass_passes_is_not_passed_again(cls, given):
-    assert play(agent(cls)).agent.given == given
-
-
-class SetsDefault(Parent):
-    def __init__(self, **kwargs):
-        kwargs.setdefault("horizon", 40)
-        super().__init__(**kwargs)
-
-
-class PopsDefault(Parent):
-    def __init__(self, **kwargs):
-        super().__init__(horizon=kwargs.pop("horizon", 40), **kwargs)
-
-
-class MergesDefault(Parent):
-    def __init__(self, **kwargs):
-        super().__init__(**{"horizon": 40, **kwargs})
-
-
-@pytest.mark.parametrize("cls", [SetsDefault, PopsDefault, MergesDefault])
-def test_warning_names_the_default_of_the_subclass(cls):
-    with pytest.warns(UserWarning, match="horizon=40"):
-        simulate(COINS, agent(cls), horizon=5, replications=2)
-
-    assert play(agent(cls, horizon=40)).agent.given == (3, 2.0, 40)
+    assert play(NamesArguments).agent.given == (3, 2.0, 50)
 
 
 def test_doubtful_default_of_the_parent_is_refused_in_the_subclass():

@@ -275,7 +275,7 @@ def test_joint_step_gets_single_learner_baselines_but_no_collision_agents_withou
         play(Roads, "mc_top_m")
 
 
-def test_learner_context_arrives_under_an_unusual_name():
+def test_learner_context_arrives_under_a_synonym():
     class Signs(Roads):
         context = Context(n_features=2, per_arm=False)
         problem = Problem(n_arms=2, n_learners=3, context=context, context_per_learner=True)
@@ -284,11 +284,11 @@ def test_learner_context_arrives_under_an_unusual_name():
             return [[0, 1], [1, 0], [1, 0]]
 
     class Reader(Driver):
-        def act(self, t, sign):
-            return sign.argmax()
+        def act(self, t, state):
+            return state.argmax()
 
-        def update(self, t, arm, reward, load, sign):
-            self.paid = 10 * load + sign[1]
+        def update(self, t, arm, reward, load, state):
+            self.paid = 10 * load + state[1]
 
     assert play(Signs, Reader, extras=["learners"])["paid"].tolist() == [11, 20, 20] * 3
 

@@ -223,7 +223,7 @@ def test_decorators_take_plain_classes_learners_and_former_versions():
     assert play("world", agent("mended", version=1))["regret"][0] == 2
 
 
-def test_class_on_arrays_may_name_the_streams_rng():
+def test_class_on_arrays_that_names_the_streams_rng_is_told_the_name():
     @register_environment("on_arrays")
     class OnArrays:
         def __init__(self, rng):
@@ -235,7 +235,8 @@ def test_class_on_arrays_may_name_the_streams_rng():
         def step(self, t, action):
             return Feedback(self.rewards, 1.0 * action)
 
-    assert play("on_arrays")["regret"].tolist() == [16] * 3
+    with pytest.raises(BanditsError, match="For a class on arrays, name the argument streams"):
+        play("on_arrays")
 
 
 class DrawnWorld(World):

@@ -34,7 +34,7 @@ def list_notes(binding: Reading, instance: object, unoffered: Collection[str] = 
         unoffered: The constructor's roles for which the problem has no value.
     """
     name = name_class(binding)
-    if guesses := list(dict.fromkeys(_list_guesses(binding, instance))):
+    if guesses := list_guesses(binding, instance):
         readings = join_names(guesses, "and")
         yield f"{name}: the engine reads {readings}. Use these names, or rename what means something else"
 
@@ -70,17 +70,19 @@ def _list_unused(binding: Reading, instance: object) -> Iterator[str]:
         yield "the class calls its own answer(), so that method counts as a helper, and ends no replication"
 
 
-def _list_guesses(binding: Reading, instance: object) -> Iterator[str]:
-    """Yield each method and argument that the engine uses under another name than the listed one."""
+def list_guesses(binding: Reading, holder: object) -> list[str]:
+    """Return each method and argument that the engine uses under another name than the listed one."""
+    guesses = []
     for key, listed in (("act", "select_arm"), ("update", "update")):
-        if binding.form == "agent" and binding.methods[key].name != listed:
-            yield f"{binding.methods[key].name}() as {listed}()"
+        if binding.form == "agent" and key in binding.methods and binding.methods[key].name != listed:
+            guesses.append(f"{binding.methods[key].name}() as {listed}()")
 
-    for call in list_calls(binding, instance).values():
+    for call in list_calls(binding, holder).values():
         for role, name in call.names.items():
             listed = LISTED_NAMES.get(role, role.removeprefix(EXTRA))
             if listed not in (name, ALIASES.get(name)):
-                yield f"'{name}' as {listed}"
+                guesses.append(f"'{name}' as {listed}")
+    return list(dict.fromkeys(guesses))
 
 
 def list_ignored_hooks(binding: Reading, instance: object) -> list[str]:

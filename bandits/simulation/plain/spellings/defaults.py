@@ -21,6 +21,7 @@ from .constructors import ConstructorReading
 from .synonyms import HYPERPARAMETER
 
 _SHORTEST_HORIZON = 100  # a smaller T may be a temperature
+_DIMENSION_NAMES = ("d", "dim", "dims", "dimension", "dimensions")  # of the features, or of a vector over the arms
 
 # True for the agent of a saved policy whose class has learnt with such arguments filled, and after any reset()
 fills_synonyms: ContextVar[bool] = ContextVar("fills_synonyms", default=False)
@@ -66,22 +67,13 @@ def takes_count(make: Callable[..., Any], constructor: ConstructorReading) -> bo
     return bool(constructor.call.names.keys() & {"n_arms", "n_features", "problem"} or method(make, "initialize"))
 
 
-def check_constructor_defaults(
-    make: Callable[..., Any], constructor: ConstructorReading, problem: Problem | None
-) -> None:
-    """Report each parameter that keeps its default although it might stand for a value of the run, or refuse it.
-
-    Raises:
-        BadParameter: The parameter may be meant to get the number of arms, rounds or features.
-    """
-    for doubt in list_constructor_doubts(make, constructor, problem):
-        raise BadParameter(doubt)
-
-
 def list_constructor_doubts(
     make: Callable[..., Any], constructor: ConstructorReading, problem: Problem | None
 ) -> Iterator[str]:
-    """Yield the messages of `check_constructor_defaults`."""
+    """Yield a refusal for each default that may be meant to get the number of arms, rounds or features.
+
+    Any other parameter that keeps its default, although it might stand for a value of the run, is reported.
+    """
     has_no_count = not takes_count(make, constructor)
     for parameter in constructor.parameters:
         role = constructor.unfilled.get(parameter.name)
@@ -120,6 +112,24 @@ def check_arm_count(
                 f"{format_signature(make)} does not get the number of arms, {n_arms}, and keeps {default} values by "
                 f"the default of '{name}'. For the number of arms, name it n_arms; for your own value, put it after a *"
             )
+
+
+def check_dimension(make: Callable[..., Any], constructor: ConstructorReading, roles: Collection[str]) -> None:
+    """Refuse an agent whose only count is a ``d`` that may also count the arms, given the roles of its methods.
+
+    Raises:
+        BadParameter: The methods take no context, or ``d`` stands in the place of ``n_arms`` before the seed.
+    """
+    call = constructor.call
+    name = call.names.get("n_features", "")
+    if name.lower() not in _DIMENSION_NAMES or call.names.keys() & {"n_arms", "problem"} or method(make, "initialize"):
+        return
+    precedes_seed = call.positional[:2] in (("n_features", "seed"), ("n_features", "rng"))
+    if CONTEXT_ROLES.isdisjoint(roles) or (precedes_seed and CONTEXT_ROLES.intersection(roles) == {"context"}):
+        raise BadParameter(
+            f"'{name}' of {format_signature(make)} may be the number of arms or of features: name it n_arms or "
+            "n_features"
+        )
 
 
 def _explain_default(

@@ -1,11 +1,6 @@
 """Guesses about the form of a class whose signatures fit a plain class as well as a class on arrays."""
 
-import dis
-from collections.abc import Sequence
-from itertools import pairwise
-
 from ....protocol import method
-from ...checking.used_names import list_class_functions
 from ..calls import (
     find_method,
     is_required,
@@ -19,9 +14,6 @@ from ..roles import (
     is_name_for_role,
     list_roles,
 )
-from .synonyms import expand_parameters
-
-_STREAM_ATTRIBUTES = ("size", "instance", "reward", "context")  # of `Streams`, and of no generator
 
 
 def guess_form(kind: str, cls: type) -> Form | None:
@@ -47,7 +39,7 @@ def _is_plain_agent(cls: type) -> bool:
     names = list_positional_names(cls)
     if names and is_name_for_role("n_arms", names[0]):
         return True
-    if _reads_streams(cls, names):
+    if _has_parent_on_arrays(cls):
         return False
     update_names = _list_update_names(cls)
     if "reward" in update_names:
@@ -67,39 +59,18 @@ def _delegates(cls: type) -> bool:
 
 def _is_plain_environment(cls: type) -> bool:
     """Return whether a class is a plain environment, although its methods would also fit a class on arrays."""
-    names = list_positional_names(cls)
-    if _reads_streams(cls, names[:1]):
+    if _has_parent_on_arrays(cls):
         return False
+    names = list_positional_names(cls)
     takes_seed = any(is_name_for_role(role, name) for role in list_roles("environment") for name in names)
     lacks_step = not hasattr(cls, "step") and not hasattr(cls, "observe") and not _delegates(cls)
-    return takes_seed or lacks_step or sum(map(is_required, select_positional(expand_parameters(cls, ("seed",))))) != 1
+    return takes_seed or lacks_step or sum(map(is_required, select_positional(list_parameters(cls)))) != 1
+
+
+def _has_parent_on_arrays(cls: type) -> bool:
+    return any("streams" in list_positional_names(base) for base in cls.__mro__[1:])
 
 
 def _list_update_names(cls: type) -> list[str]:
     update = find_method(cls, "update")
     return [] if update is None else list_positional_names(update)
-
-
-def _reads_streams(cls: type, names: Sequence[str]) -> bool:
-    """Return whether a class uses one of these variables as `Streams`, as in ``rng.reward``.
-
-    An attribute that stores such a variable counts, too, and so does a parent's variable ``streams``.
-    """
-    steps = [step for function in list_class_functions(cls) for step in dis.get_instructions(function)]
-    aliases = [*names, "streams"]
-    for position, step in enumerate(steps):
-        if step.opname == "STORE_ATTR" and _find_stored_variable(steps, position) in (*names, "streams"):
-            aliases.append(step.argval)
-
-    return any(
-        first.argval in aliases and second.opname == "LOAD_ATTR" and second.argval in _STREAM_ATTRIBUTES
-        for first, second in pairwise(steps)
-    )
-
-
-def _find_stored_variable(steps: Sequence[dis.Instruction], position: int) -> object:
-    """Return the name ``x`` of the assignment ``self.a = x`` that ends at a position."""
-    loaded = steps[position - 1].argval
-    if isinstance(loaded, tuple):  # one instruction may load both variables
-        return loaded[0]
-    return steps[position - 2].argval

@@ -4,7 +4,7 @@ A method that its class calls counts as a helper, and a class that works in both
 """
 
 import copy
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from contextlib import suppress
 from numbers import Integral
 from typing import Any
@@ -13,7 +13,7 @@ from ....errors import BadParameter
 from ....numerics.global_generators import GlobalGenerators
 from ....protocol import Problem
 from ...checking.used_names import is_own_helper
-from ..calls import find_method, format_signature, list_parameters
+from ..calls import find_method, find_parameter, format_signature, list_parameters
 from ..roles import HOOKS, Form
 
 # Methods that are not part of a plain round, so a call from there makes no method a helper
@@ -61,43 +61,21 @@ def shares_propensities(holder: object) -> bool:
     return is_own_helper(holder, "propensities", ignoring=_NOT_IN_PLAY)
 
 
-def list_learner_readings(instance: object) -> tuple[bool, ...]:
-    """Return whether an environment's attribute ``n_learners`` counts the arms of its ``step``; both if in doubt."""
-    n_learners = getattr(instance, "n_learners", None)
-    if isinstance(getattr(instance, "problem", None), Problem) or not isinstance(n_learners, Integral):
-        return (False,)
-    if not n_learners:
-        return (False,)
-    return _read_step(instance)
-
-
-def _read_step(holder: object) -> tuple[bool, ...]:
-    step = find_method(holder, "step")
-    names = ["arm"] if step is None else [p.name for p in list_parameters(step)]
-    if "arm" in names:
-        return (False,)
-    if "arms" in names or "actions" in names:
-        return (True,)
-    return (False, True)
-
-
-def choose_learner_reading(instance: Any, play_round: Callable[[bool], object]) -> bool:
-    """Return whether ``n_learners`` counts the arms of ``step``, by a round on a spare object in each reading.
+def has_learners(instance: object) -> bool:
+    """Return whether an environment's attribute ``n_learners`` counts the arms of its ``step``.
 
     Raises:
-        BadParameter: Both readings work, or neither does.
+        BadParameter: The names of the arguments of ``step`` leave that open.
     """
-    errors: dict[bool, Exception] = {}
-    for has_learners in (False, True):
-        try:
-            play_round(has_learners)
-        except Exception as error:
-            errors[has_learners] = error
-    if len(errors) == 1:
-        return False in errors
-
-    failures = f" It fails with both: {errors[False]}; {errors[True]}." if errors else ""
+    n_learners = getattr(instance, "n_learners", None)
+    step = find_method(instance, "step")
+    if isinstance(getattr(instance, "problem", None), Problem) or not isinstance(n_learners, Integral):
+        return False
+    if not n_learners or step is None or find_parameter(step, "arm"):
+        return False
+    if find_parameter(step, "arms") or find_parameter(step, "actions"):
+        return True
     raise BadParameter(
-        f"{type(instance).__name__} has n_learners = {instance.n_learners}, so {format_signature(instance.step)} may "
-        f"take one arm or the arms of all learners.{failures} Name the parameter arm or arms"
+        f"{type(instance).__name__} has n_learners = {n_learners}, so {format_signature(step)} may take one arm or the "
+        "arms of all learners. Name the parameter arm or arms"
     )
