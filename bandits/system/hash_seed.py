@@ -17,15 +17,12 @@ def get_hash_seed() -> dict[str, str]:
 
 
 def restart_with_hash_seed() -> None:
-    """Run this program again with a fixed seed, unless it has one. All that the program has done is repeated."""
+    """Start the command ``bandits`` again with a fixed seed, unless it has one. Call this before any other work."""
     if os.environ.get(_VARIABLE) or not _has_own_arguments():
         return
 
     sys.stdout.flush()
     command = [sys.executable, *sys.orig_argv[1:]]
-    script = getattr(sys.modules["__main__"], "__file__", None)
-    if script and command[-len(sys.argv)] == sys.argv[0]:  # the program may have changed the working directory
-        command[-len(sys.argv)] = script
     environment = os.environ | get_hash_seed()
     if sys.platform == "win32":  # there, exec returns to the shell at once
         signal.signal(signal.SIGINT, lambda *event: None)  # the child gets Ctrl-C, too

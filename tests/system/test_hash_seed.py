@@ -62,27 +62,20 @@ def test_tuned_command_has_a_fixed_order(expected):
     assert [attempt.value for attempt in result.tries] == [expected] * 2
 
 
-def test_script_with_run_as_script_has_a_fixed_order_on_import(expected):
-    study = 'Experiment(name="study", environments=["articles"], agents=["uniform"], horizon=1, replications=1)'
-    ending = f"from bandits import Experiment, run_as_script\nSTUDY = {study}\nif __name__ == '__main__':\n"
-    Path("mine.py").write_text(ARTICLES.replace("NAMES", "ON_IMPORT") + ending + "    run_as_script(STUDY)")
+def test_lines_before_run_as_script_run_once(expected):
+    Path("mine.py").write_text(
+        "import os\n"
+        "from bandits import Experiment, environment, run_as_script\n"
+        "coins = environment('bernoulli', means=[0.4, 0.6])\n"
+        "STUDY = Experiment(name='study', environments=[coins], agents=['uniform'], horizon=1, replications=1)\n"
+        "if __name__ == '__main__':\n"
+        "    os.mkdir('figures')\n"
+        "    run_as_script(STUDY)\n"
+    )
 
     subprocess.run([sys.executable, "mine.py", "--out", "run", "--pdb"], check=True, capture_output=True)
 
-    assert load("run").to_pandas()["regret"].tolist() == [expected]
-
-
-def test_script_that_enters_its_own_folder_is_restarted(expected):
-    Path("studies").mkdir()
-    Path("studies/mine.py").write_text(
-        "import os\n"
-        "from bandits.system.hash_seed import restart_with_hash_seed\n"
-        "os.chdir(os.path.dirname(__file__))\n"
-        "restart_with_hash_seed()\n"
-        f"print(''.join({ORDER})[:12])"
-    )
-
-    assert float(subprocess.check_output([sys.executable, "-B", "studies/mine.py", "--quiet"])) == expected
+    assert load("run").agent_labels == ["uniform"]
 
 
 @pytest.mark.parametrize(
