@@ -32,16 +32,14 @@ class _Reading(NamedTuple):
 
 
 class SeedWatch:
-    """The seeds of one batch, up to its last logged value.
+    """The seeds from which one batch has drawn, up to its last logged value.
 
     Args:
         device: The device of the batch.
-        needs_draws: Whether a seed counts only once a number has been drawn from it.
     """
 
-    def __init__(self, device: torch.device, *, needs_draws: bool = False) -> None:
+    def __init__(self, device: torch.device) -> None:
         self._device = device
-        self._needs_draws = needs_draws
         self._latest_seeds: dict[str, str] = {}  # by seeding function of NumPy or Python: the hash of the new state
         self._is_used: dict[str, bool] = {}  # by such a hash
         self._pid = os.getpid()
@@ -100,8 +98,6 @@ class SeedWatch:
 
     def _note_draws(self, reading: _Reading, called: str = "") -> None:
         """Note whether NumPy and Python have drawn from their latest seeds. The first draw renews the whole state."""
-        if not self._needs_draws:
-            return
         for function, words in (("numpy.random:seed", reading.numpy), ("random:seed", reading.python[:-1])):
             if function == called:
                 self._latest_seeds[function] = _hash_words(words)
@@ -109,12 +105,10 @@ class SeedWatch:
                 self._is_used[seed] = self._is_used.get(seed, False) or seed != _hash_words(words)
 
     def _read_generators(self) -> _Reading:
-        torch_seeds = [torch.initial_seed()]
-        if self._needs_draws and _is_unused(torch.default_generator):
-            torch_seeds.clear()
+        torch_seeds = [] if _is_unused(torch.default_generator) else [torch.initial_seed()]
         if self._device.type == "cuda":  # the state of a generator is its seed, followed by the offset of its draws
             state = torch.cuda.get_rng_state(self._device).tolist()
-            if any(state[8:]) or not self._needs_draws:
+            if any(state[8:]):
                 torch_seeds.append(int.from_bytes(state[:8], sys.byteorder))
         numpy_state: Any = np.random.get_state()  # noqa: NPY002 - trials may draw from it
         return _Reading(tuple(torch_seeds), numpy_state[1], random.getstate()[1])

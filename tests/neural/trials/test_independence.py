@@ -54,6 +54,10 @@ def declare_study(compute_loss, widths=(3,), **attributes):
     return NeuralExperiment(name="study", trials=[trial("script", width=width) for width in widths], replications=4)
 
 
+def draw_from_all():
+    return torch.rand(()) + np.random.rand() + random.random()
+
+
 def read_losses(folder):
     return load(folder).to_pandas("loss").sort_values(["trial", "replication"])["value"].tolist()
 
@@ -74,6 +78,7 @@ def test_trial_without_at_once_runs_once_for_each_replication(tmp_path, batch_si
 def test_fixed_seed_is_reported_across_parts(bandits, tmp_path, set_seed, expected):
     def compute_loss(batch):
         set_seed(42)
+        draw_from_all()
         return batch.noise("data").normal(1)[:, 0]
 
     start(declare_study(compute_loss).replace(replications=1), tmp_path / "run", IN_PROCESS)
@@ -94,7 +99,7 @@ def test_replications_that_a_fixed_seed_makes_equal_count_as_one(tmp_path):
 def test_dependent_replications_have_their_mean_but_no_interval_or_test(tmp_path, at_once):
     def compute_loss(batch):
         if at_once == 1:
-            np.random.seed(42)
+            draw_from_numpy(42, 1)
         return batch.parameters["width"] + batch.replications[0] / 100
 
     start(declare_study(compute_loss, widths=(3, 5), at_once=at_once), tmp_path, IN_PROCESS)
@@ -121,6 +126,7 @@ def draw_from_numpy(seed, n):
 SHARED_UNITS = {  # the trial's attributes, its loss by replication and width, and whether it has an interval
     "one seed for all items": ({"items": 2}, lambda r, width: r % 2 + draw(0), False),
     "draws of several lengths": ({"items": 4}, lambda r, width: r + draw_from_numpy(0, 1000 * (r + 1)), False),
+    "leftover seed": ({}, lambda r, width: seed_as_a_trainer_does(0) or r, True),
     "seed without draws": ({"items": 2}, lambda r, width: seed_as_a_trainer_does(0) or r % 2, True),
     "seed of the item": ({"items": 2}, lambda r, width: draw(r % 2), True),
     "equal items": ({"items": 2}, lambda r, width: 1.0, True),
@@ -343,6 +349,7 @@ def test_fixed_seed_is_reported_although_it_is_replaced_before_the_next_value(tm
     def compute_loss(batch):
         batch.log(0, "parameters", 3)
         SEEDERS[name](42)
+        draw_from_all()
         seed_as_a_trainer_does(batch.seed32)
         return torch.rand(())
 
@@ -356,6 +363,7 @@ def test_fixed_seed_of_the_gpu_alone_is_recorded(gpu):
         watch = SeedWatch(gpu)
         with randomness_kept(gpu, seed), watch.watching():
             torch.cuda.manual_seed(42)
+            torch.rand((), device=gpu)
             watch.note_logged_value()
         return set(watch.list_seeds()["torch"])
 
