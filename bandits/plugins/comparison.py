@@ -12,7 +12,7 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-from ..system.secret_filter import is_credential_variable
+from ..system.secret_filter import is_credential_name
 from ..text.wording import join_first_names
 from .files import get_original
 from .inputs import (
@@ -70,7 +70,7 @@ class Read(NamedTuple):
     def must_agree(self) -> bool:
         """Whether a difference makes another experiment, unlike another credential or another build of a library."""
         if self.kind in VARIABLE_KINDS:
-            return not is_credential_variable(self.name)
+            return not is_credential_name(self.name)
         return self.is_code or self.kind not in ("package", "version", "module")
 
 

@@ -8,7 +8,7 @@ any other name. In parameters and results, a random token needs a name that sugg
 import json
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
 from itertools import chain
@@ -46,6 +46,7 @@ _CREDENTIAL_NAME = re.compile(
     re.IGNORECASE,
 )
 _CREDENTIAL_VARIABLE = re.compile(r"((?<![A-Z])(PASS|PIN|PW|PAT|OTP)|TOKEN)$", re.IGNORECASE)
+_PROVIDER_PREFIXES = ("sk-", "hf_", "gsk_", "xai-", "ghp_", "github_pat_", "glpat-", "xoxb-", "AIza")
 
 MIN_LENGTH = 4  # a shorter value, such as that of KEYTIMEOUT=1, occurs in any text by chance
 _PLACEHOLDERS = frozenset({"none", "null", "empty", "dummy", "test", "unused", "true", "false", "[mask]"})
@@ -67,6 +68,10 @@ _URL_PASSWORD = re.compile(r"://[^/\s:]*+:(?![{$<]|%[s(])(?P<value>[^/\s]{1,4000
 _SCHEME = re.compile(r"(Bearer|Basic|Token) ")
 _MAY_NAME_SECRET = re.compile(f"{_HINTS}|bearer|://", re.IGNORECASE)
 _PROSE = re.compile(r"(?<=[a-z] )secret:", re.IGNORECASE)  # as in the title "Top secret: 'sale'"
+_NAMED_DIGEST = re.compile(  # as in revision="607a...", --commit 607a... and SHA256: str = "9f86..."
+    r"(?i:revision|commit|checksum|digest|sha(?![a-z])|md5)[\w-]{0,40}+"
+    r"""["']?\]?(?:: [\w |]{1,20}(?==))?[\s=:,(]{1,40}+(?:default=)?["']?(?P<value>[\da-f]{20,})(?![\w+-])"""
+)
 _STRING_OR_COMMENT = re.compile(r"""#.*|("{3}|'{3})(?s:\\.|.)*?\1|(["'])(?:\\(?s:.)|.)*?\2""")
 
 _noted: frozenset[str] = frozenset()
@@ -85,9 +90,13 @@ def hide_known_secrets(text: str) -> str:
 
 
 def hide_secrets_in_source(source: str) -> str:
-    """Return source code without its secrets. A name in the code stays, also if a password is the same word."""
+    """Return source code without its secrets.
+
+    A name in the code stays, also if a password is the same word. So does a revision or a checksum under such a name.
+    """
     without_named = _Filter(lambda secret: "<secret>", finds_words=False).apply("", source)
-    text_filter = _Filter(lambda secret: "<secret>", finds_words=True, finds_tokens=True)
+    digests = set(_NAMED_DIGEST.findall(without_named))
+    text_filter = _Filter(lambda secret: "<secret>", finds_words=True, finds_tokens=True, digests=digests)
     return _STRING_OR_COMMENT.sub(lambda match: str(text_filter.apply("", match[0])), without_named)
 
 
@@ -162,11 +171,11 @@ def list_access_keys() -> set[str]:
 
 
 def is_access_key(name: str, value: str) -> bool:
-    """Return whether a text only grants access, so that a new one changes no result, unlike a salt or a cache key."""
-    is_key_name = name.upper().endswith(("KEY", "TOKEN")) and not _ORDINARY_WORD.search(name)
+    """Return whether a text only grants access, so that a new one changes no result, unlike a salt or an id."""
     if is_credential_name(name) and is_random_token(value):
         return True
-    return (is_key_name or is_credential_name(name)) and bool(_TOKEN.fullmatch(value)) and looks_random(value)
+    is_marked = is_credential_name(name) or value.startswith(_PROVIDER_PREFIXES)
+    return is_marked and bool(_TOKEN.fullmatch(value)) and looks_random(value)
 
 
 def is_secret_variable(name: str, value: str) -> bool:
@@ -179,11 +188,6 @@ def is_secret_variable(name: str, value: str) -> bool:
 def is_credential_name(name: str) -> bool:
     """Return whether every text under this name is a secret, as under ``password`` or ``api_key``."""
     return bool(_CREDENTIAL_NAME.search(name))
-
-
-def is_credential_variable(name: str) -> bool:
-    """Return whether an environment variable names a credential, such as ``GITHUB_TOKEN``, unlike ``EOS_TOKEN``."""
-    return is_credential_name(name) or (name.upper().endswith("_TOKEN") and not _ORDINARY_WORD.search(name))
 
 
 def is_random_token(value: str) -> bool:
@@ -286,10 +290,19 @@ def _remove_scheme(header: str) -> str:
 class _Filter:
     """Replaces each secret by the result of ``make_mark``.
 
-    With ``finds_words``, it also finds short passwords inside other texts, and with ``finds_tokens`` all random tokens.
+    With ``finds_words``, it also finds short passwords inside other texts, and with ``finds_tokens`` all random tokens
+    except the ``digests``.
     """
 
-    def __init__(self, make_mark: Callable[[str], str], *, finds_words: bool, finds_tokens: bool = False) -> None:
+    def __init__(
+        self,
+        make_mark: Callable[[str], str],
+        *,
+        finds_words: bool,
+        finds_tokens: bool = False,
+        digests: Collection[str] = (),
+    ) -> None:
+        self._digests = digests
         self._make_mark = make_mark
         self._finds_tokens = finds_tokens
         self._variables = _read_secret_variables()
@@ -313,7 +326,7 @@ class _Filter:
         spans = [match.span() for match in self._known.finditer(text)]
         spans += _find_named_secrets(text)
         if self._finds_tokens:
-            spans += find_random_tokens(text)
+            spans += [(start, end) for start, end in find_random_tokens(text) if text[start:end] not in self._digests]
         value = _remove_scheme(text)
         if _is_credential(name, value) or (value in self._variables and _is_credential("password", value)):
             spans.append((len(text) - len(value), len(text)))

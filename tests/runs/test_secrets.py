@@ -173,7 +173,7 @@ def test_typed_key_is_asked_for_and_a_failure_does_not_quote_it(call, monkeypatc
 def test_renewed_key_keeps_finished_cells_but_a_new_salt_does_not(call, monkeypatch, way, is_kept):
     write_plugin(**way)
     for key in (KEY, KEY.replace("4f", "5f")):
-        monkeypatch.setenv("ROUTER_API_KEY" if is_kept else "SALT", key)
+        monkeypatch.setenv("ROUTER_API_KEY" if is_kept else "SALT", key if is_kept else key.removeprefix("sk-"))
         Path("key.txt").write_text(key)
         answer = call("run", "study.py", "--backend", "serial", "--out", "run")
 

@@ -147,6 +147,40 @@ def test_names_titles_and_paths_stay(text):
     assert hide_secrets(text) == hide_secrets_in_source(text) == text
 
 
+@pytest.mark.parametrize(
+    ("form", "stays"),
+    [
+        ('load("gpt2", revision="{}")', True),
+        ('MODEL_REVISION: str = (\n    "{}"\n)', True),
+        ('FILES = {{"sha256": "{}"}}', True),
+        ('add_argument("--commit", default="{}")', True),
+        ("# as of commit {}", True),
+        ('CHECKSUM = "{}"', True),
+        ('SHARED = "{}"', False),
+        ('COMMIT_API_KEY = "{}"', False),
+        ('login("{}")', False),
+    ],
+)
+def test_source_keeps_a_hexadecimal_text_only_under_the_name_of_a_revision_or_checksum(form, stays):
+    digest = "607a30d783dfa663caf39e06633721c8d4cfcd7e"
+    assert hide_secrets_in_source(form.format(digest)) == form.format(digest if stays else "<secret>")
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "is_key"),
+    [
+        ("WANDB_API_KEY", "1f40fc92da241694750979ee6cf582f2", True),
+        ("OPENAI_KEY", "sk-proj-MadeUp4f9A1c7E2b8d6035a1B2xYw7Lm", True),
+        ("TOKEN", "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", True),
+        ("SHEET_KEY", "1f40fc92da241694750979ee6cf582f2", False),
+        ("SAMPLE_TOKEN", "1f40fc92da241694750979ee6cf582f2", False),
+        ("SOURCE_KEY", "hf_movie_reviews_training_split", False),
+    ],
+)
+def test_only_a_credentials_name_or_a_providers_prefix_marks_an_access_key(name, value, is_key):
+    assert secret_filter.is_access_key(name, value) == is_key
+
+
 def test_token_with_slashes_is_hidden_whole():
     assert hide_secrets("denied: MadeUpXq7Zk/9vJw2Bn4Hy/Kp6Dz8Fx3Gm5Wq1Yc.") == "denied: <secret>."
 
