@@ -27,7 +27,7 @@ from ...plugins.inputs import (
 )
 from ...plugins.secret_digests import are_digests_equal
 from ...store.run_folder import RunFolder
-from .mentions import Mentions, is_incidental, list_matches, parse_python
+from .mentions import CODE_SUFFIXES, Mentions, is_incidental, list_matches, parse_python
 
 INPUTS = "inputs.json"  # separate from run.json, so that a user can remove the file after a harmless change
 OUTPUT = "output"  # the kind of an `Input` that stands for a file which the objective has written
@@ -74,6 +74,9 @@ def describe_change(name: str) -> str:
 
 class InputCheck:
     """The inputs of a search. A named file that the first try changes, and all that a function writes, are outputs.
+
+    If a named file changes later, a command or a compiled library may have written it, as with a best model. That gives
+    a warning. The search stops only for a script, and for a file that a function has opened and not written.
 
     Args:
         folder: The run folder, locked.
@@ -122,18 +125,18 @@ class InputCheck:
         self._states = stored
         self._is_new = False
 
-    def note_try(self, inputs: Iterable[Input], *, has_worked: bool) -> None:
-        """Record what the tries have read. After the first success, leave out the named files that have changed.
+    def note_try(self, inputs: Iterable[Input], *, has_worked: bool) -> list[str]:
+        """Record what the tries have read. Leave out the named files that have changed, and return warnings of them.
 
         Raises:
             RunFolderError: The try that has just ended may have seen other code or data than the stored tries.
         """
         if self._is_new and not has_worked:
-            return
+            return []
         entries = list(inputs)
         written = {Path(entry.name) for entry in entries if entry.kind == OUTPUT}
         previous = self._reads, len(self._states["paths"])
-        self._check_named_paths(written)
+        unexplained = self._check_named_paths(written)
 
         was_new, self._is_new = self._is_new, False
         if was_new:
@@ -141,16 +144,19 @@ class InputCheck:
             self._forget_changed_objects()
 
         outputs = written | {Path(name).absolute() for name in self._outputs}
-        reads = {
-            entry
-            for entry in filter(_may_change_values, entries)
-            if entry.kind not in _FILE_KINDS or Path(entry.name).absolute() not in outputs
-        }
+        reads = _drop_outputs(filter(_may_change_values, entries), outputs)
+        self._earlier_reads = _drop_outputs(self._earlier_reads, written)  # such as a cache that had only hits so far
         if changed := self._watch.find_changed(reads):
             raise self._make_change_error(changed)
         self._reads = reads
+        for name in unexplained:
+            del self._states["paths"][name]
         if was_new or (self._reads, len(self._states["paths"])) != previous:
             self._write()
+        return [
+            f"{name} has changed during the search: if the objective reads it, search again in a new folder"
+            for name in unexplained
+        ]
 
     def close(self) -> None:
         """Stop tracking the objects, folders and files that the search itself has changed."""
@@ -162,8 +168,9 @@ class InputCheck:
         self._reads -= {entry for entry in changed if entry.kind not in _FILE_KINDS or entry.name in produced}
         self._write()
 
-    def _check_named_paths(self, written: set[Path]) -> None:
-        """Refuse a change of a path that the objective names, or forget the path if the tries have written there."""
+    def _check_named_paths(self, written: set[Path]) -> list[str]:
+        """Forget the named paths that the tries have written, refuse a changed script, and return other changes."""
+        unexplained = []
         for name, recorded in list(self._states["paths"].items()):
             if (stamps := _list_stamps(name)) == self._stamps[name]:
                 continue
@@ -171,8 +178,11 @@ class InputCheck:
             if self._is_new or any(file.is_relative_to(path) for file in written for path in matches):
                 del self._states["paths"][name]
             elif _hash_paths(name) != recorded and not holds_access_key("file", name):
-                raise self._make_change_error(name)
+                if name.endswith(CODE_SUFFIXES):
+                    raise self._make_change_error(name)
+                unexplained.append(name)
             self._stamps[name] = stamps
+        return unexplained
 
     def _make_change_error(self, name: str) -> RunFolderError:
         return RunFolderError(f"{describe_change(name)}. If no value changes, remove {self._folder.place}/{INPUTS}")
@@ -204,6 +214,10 @@ def _may_change_values(entry: Input) -> bool:
     if entry.kind in VARIABLE_KINDS:
         return not (is_incidental(entry.name) or describes_machine(entry.name))
     return entry.kind in PATH_KINDS and Path(entry.name).absolute() != Path.cwd()
+
+
+def _drop_outputs(reads: Iterable[Input], outputs: set[Path]) -> set[Input]:
+    return {entry for entry in reads if entry.kind not in _FILE_KINDS or Path(entry.name).absolute() not in outputs}
 
 
 def _select_changed(reads: Iterable[Input]) -> list[Input]:

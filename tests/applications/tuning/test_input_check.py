@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import platform
+import sqlite3
 import subprocess
 import sys
 from argparse import Namespace
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 
@@ -115,14 +117,12 @@ def test_another_python_is_named_as_the_cause_of_another_fingerprint():
 @pytest.mark.parametrize(
     "objective",
     [
-        Command("sh t.sh {x}"),
         lambda x: float(Path("level_0.txt").read_text()),
         lambda x: float(Path("txt.0_level"[::-1].lower()).read_text()),
     ],
-    ids=["command", "named", "computed"],
+    ids=["named", "computed"],
 )
 def test_edit_of_data_stops_the_search_before_a_try_on_the_new_data_is_stored(objective):
-    Path("t.sh").write_text("cat level_0.txt")
     with pytest.raises(RunFolderError, match=r"^level_0\.txt has changed during the search"):
         run_search(objective, 4, tell=lambda *_: Path("level_0.txt").write_text("0.5"))
 
@@ -141,6 +141,38 @@ def test_file_that_only_a_later_try_writes_does_not_stop_the_search():
         return x
 
     assert run_search(loss, 5) == 5
+
+
+def test_best_model_of_a_later_try_gives_a_stored_warning_and_does_not_stop_a_command(bandits):
+    Path("best.pt").write_text("of an earlier search")
+    Path("t.sh").write_text('echo >> log.txt; [ $(wc -l < log.txt) -gt 1 ] && echo "$1" > best.pt; echo 1')
+
+    with pytest.warns(UserWarning, match=r"best\.pt has changed during the search") as warned:
+        assert [run_search(Command("sh t.sh {x}"), tries) for tries in (4, 6)] == [4, 6]
+
+    assert len(warned) == 1 and "best.pt has changed" in bandits("show", "run").out
+
+
+def test_database_is_an_input_until_the_function_writes_to_it():
+    def loss(x):
+        with closing(sqlite3.connect("answers.db", autocommit=True)) as cache:
+            cache.execute("create table if not exists answers (x primary key)")
+            cache.execute("insert or ignore into answers values (?)", (x,))
+        return x
+
+    search(loss, {"x": (1, 50)}, tries=2, by="random_search", out="pilot")
+
+    assert [run_search(loss, tries) for tries in (1, 5, 7)] == [1, 5, 7]
+
+
+def test_new_id_of_data_under_a_name_like_a_key_is_a_change(monkeypatch):
+    Path("t.sh").write_text("test -n $SHEET_KEY && echo 1")
+    monkeypatch.setenv("SHEET_KEY", "1f40fc92da241694750979ee6cf582f2")
+    run_search(Command("sh t.sh {x}"), 1)
+    monkeypatch.setenv("SHEET_KEY", "5267768822ee624d48fce15ec5ca79cb")
+
+    with pytest.raises(RunFolderError, match=r"^SHEET_KEY has changed"):
+        run_search(Command("sh t.sh {x}"), 2)
 
 
 def test_edit_of_a_script_stops_the_search_before_a_try_of_the_new_code_is_stored():
@@ -281,7 +313,7 @@ def test_file_with_a_computed_name_is_an_input_but_outputs_and_keys_are_not(back
     options = {"execution": Settings(backend=backend)} if backend else {}
 
     for tries in (2, 3):
-        monkeypatch.setenv("MY_KEY", f"made-up-{tries}")
+        monkeypatch.setenv("MY_KEY", f"sk-made-up-{tries}f9a1c7e2b8d6035a1b2")
         assert run_search(loss, tries, **options) == tries
 
     Path("level_0.txt").write_text("5")
