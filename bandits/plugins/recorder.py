@@ -24,25 +24,25 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from ..errors import get_module, is_library
+from ..errors import get_module, is_library, warn_at_caller
 from ..store.cache import cache_folder
 from ..store.driver_files import DELIVERED
 from ..system import import_watch
 from ..system.checkout import PACKAGE
 from ..system.console_files import is_console
-from .backups import Backups
 from .files import get_original, plugins
 from .fingerprint import Fingerprint, fingerprint
 from .inputs import VARIABLE_KINDS, Input, hash_value, hash_variable, read_stamp, read_state
 from .sources import hash_code, is_installed, read_loaded_modules
 
-_CHANGES = ("os.mkdir", "os.rename", "os.remove", "shutil.rmtree", "torch.save")
+_CHANGES = ("os.mkdir", "os.rename", "torch.save")
 _STARTS = ("subprocess.Popen", "os.system", "os.posix_spawn", "os.spawn", "os.fork")
 _EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "sqlite3.connect", DELIVERED, *_CHANGES, *_STARTS})
 _PATH_TESTS = ("exists", "lexists", "isfile", "isdir")  # of os.path; on Windows, they do not call os.stat
 _WRITE_FLAGS = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
 _WEIGHT_SUFFIXES = (".pt", ".pth", ".bin", ".ckpt", ".safetensors")  # written without an audit event
 _MANY_FILES = 100  # beyond this many files of one folder, the folder is recorded instead
+_MAX_NAMED_OUTPUTS = 3  # a class may write a file in every round
 _MAX_WALKED = 10_000  # files of one folder that are searched for the writes of a subprocess
 # Modules whose reads are not inputs, such as those of the source for a traceback, or of a cache
 _IGNORED_READERS = (
@@ -59,6 +59,7 @@ _HOME_VARIABLES = ("HOME", "USERPROFILE")
 _CACHE_VARIABLES = ("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "TORCH_HOME", "TORCHINDUCTOR_CACHE_DIR")
 
 _Reads = dict[tuple[str, str], str | None]  # the first state of each input, by kind and name
+_Writes = dict[Path, tuple[int, int] | None]  # a path with a stamp counts as written only once its stamp has changed
 
 
 class Recorder:
@@ -70,13 +71,11 @@ class Recorder:
     Attributes:
         has_read_home: Whether the code has asked for the home folder, as by ``Path.home()``.
         named_variables: The variables that were read by a function which spells out their name.
-        backups: Gets each file before user code replaces, changes or removes its content.
     """
 
     def __init__(self, callers: Iterable[FrameType] = ()) -> None:
         self.has_read_home = False
         self.named_variables: set[str] = set()
-        self.backups: Backups | None = None
         self._callers = set(callers)
         self._variables = dict(os.environ)  # before the code sets any
         self._assigned: set[str] = set()  # variables that the current cell has overwritten
@@ -91,8 +90,8 @@ class Recorder:
         self._cell_start_ns = time.time_ns()
         self._files_per_folder = Counter[Path]()
         self._outputs: set[Path] = set()
-        self._written: set[Path] = set()  # the files and folders to which the current cell may have written
-        self._written_by_cell: dict[object, set[Path]] = {}  # a cell may keep a file open from one task to the next
+        self._written: _Writes = {}  # the files and folders to which the current cell may have written
+        self._written_by_cell: dict[object, _Writes] = {}  # a cell may keep a file open from one task to the next
         self._command_paths: set[Path] = set()  # where the subprocesses of the current cell may write
         self._command_paths_by_cell: dict[object, set[Path]] = {}  # a subprocess may outlive a task, too
         self._fingerprints: dict[tuple[int, ...], Fingerprint] = {}
@@ -118,7 +117,7 @@ class Recorder:
             self._mentioned.clear()
             self._assigned.clear()
             given = fingerprint(parameters)
-            self._written = self._written_by_cell.setdefault((key, given.digest), set())
+            self._written = self._written_by_cell.setdefault((key, given.digest), {})
             self._command_paths = self._command_paths_by_cell.setdefault((key, given.digest), set())
             _watch_torch_save()
             modules = (str(getattr(definition, "__module__", "")) for definition in definitions)
@@ -197,7 +196,7 @@ class Recorder:
         that have changed since the cell has mentioned them, has made their folder, or has run a command near them.
         """
         with pause_recording():
-            paths = set(self._written)
+            paths = {path for path, stamp in list(self._written.items()) if read_stamp(path) != stamp}
             if not are_certain:
                 changed = {path for path, stamp in list(self._mentioned.items()) if read_stamp(path) != stamp}
                 paths |= changed - self._opened
@@ -207,6 +206,10 @@ class Recorder:
                     if (stamp := read_stamp(file)) and stamp[1] >= self._cell_start_ns and not is_console(file):
                         paths.add(file)
             return sorted(str(path) for path in paths if path.is_file())
+
+    def begin_check(self) -> None:
+        """Start a new list of outputs, for a call that plays no cell."""
+        self._written = {}
 
     def observe(self, event: str, arguments: Sequence[Any], frame: FrameType) -> None:
         """Note an audit event, or the call of a watched function, that comes from a frame."""
@@ -230,32 +233,23 @@ class Recorder:
                 self._delivered[_as_path(arguments[0]).absolute()] = arguments[1]
                 self._note_path("stat", arguments[0], frame)
             elif event in _CHANGES or (event == "open" and arguments[2] & _WRITE_FLAGS):
-                self._note_change(event, arguments, frame)
+                self._note_write(event, arguments, frame)
             elif not get_module(frame).startswith(("importlib._bootstrap", "zipimport")):
                 self._note_path(event, arguments[0], frame)
-                if event == "open" and arguments[2] & os.O_RDWR:  # a file that is changed in place is also an input
-                    self._note_change(event, arguments, frame)
+                if event == "sqlite3.connect" or (event == "open" and arguments[2] & os.O_RDWR):
+                    path = _as_path(arguments[0]).absolute()  # an input, which the code may also change in place
+                    if self._is_user_output(path, frame):
+                        self._written.setdefault(path, read_stamp(path))
 
-    def _note_change(self, event: str, arguments: Sequence[Any], frame: FrameType) -> None:
-        """Note that a file or a folder is about to be written or removed."""
-        if event in ("os.remove", "shutil.rmtree"):
-            if arguments[1] in (None, -1):  # else the path is relative to an open folder
-                self._back_up(_as_path(arguments[0]), frame)
-            return
-
+    def _note_write(self, event: str, arguments: Sequence[Any], frame: FrameType) -> None:
+        """Note that a file or a folder is about to be written."""
         path = _as_path(arguments[event == "os.rename"]).absolute()
         if event == "open" and path.is_dir():  # as for a temporary file without a name
             return
-        if event == "os.rename":
-            self._back_up(_as_path(arguments[0]), frame)
-        if event != "os.mkdir" and not (event == "open" and arguments[2] & os.O_APPEND):  # others may append, too
-            self._back_up(path, frame)
-
-        is_kept = (event == "os.mkdir" and path.exists()) or (event == "open" and not arguments[2] & _WRITE_FLAGS)
-        if not is_kept:
+        if not (event == "os.mkdir" and path.exists()):
             self._outputs.add(path)
         if self._is_user_output(path, frame):
-            self._written.add(path)
+            self._written[path] = None
 
     def _note_subprocess(self, arguments: Sequence[Any], frame: FrameType) -> None:
         """Note the current folder, and the paths in a command, if user code and no library starts a process."""
@@ -265,10 +259,6 @@ class Recorder:
             words = re.findall(r"[\w.~-]*/[\w./-]{1,200}", repr(arguments[:3]))  # the fourth holds variables
             paths = {Path.cwd(), *(_as_path(word).absolute() for word in words)}
             self._command_paths |= {path for path in paths if not self._is_system_file(path)}
-
-    def _back_up(self, path: Path, frame: FrameType) -> None:
-        if self.backups and self._is_user_output(path.absolute(), frame):
-            self.backups.add(path)
 
     def _is_user_output(self, path: Path, frame: FrameType) -> bool:
         """Return whether a write is that of the user's code, and not of a cache, a compiler or a checkpoint."""
@@ -404,6 +394,14 @@ def adopt_inputs(inputs: Iterable[Sequence[str]]) -> None:
     entries = [Input(*entry) for entry in inputs]
     for recorder in _active:
         recorder._adopted.update(entries)
+
+
+def warn_of_check_outputs(paths: Iterable[str]) -> None:
+    """Name the first files that user code has written during a check. A run shows each such warning once."""
+    for path in sorted(paths)[:_MAX_NAMED_OUTPUTS]:
+        with suppress(RuntimeWarning):  # a filter that raises warnings must not fail the check
+            text = f"your code has written {path} during a check, whose rounds are no part of the results"
+            warn_at_caller(text, RuntimeWarning)  # a UserWarning would be stored with the results
 
 
 def recording() -> AbstractContextManager[Recorder]:

@@ -14,7 +14,7 @@ from ..scheduler.backends import choose_backend
 from ..scheduler.declaration import Declaration
 from ..scheduler.gpus import list_gpu_slots
 from ..scheduler.isolated_call import IsolatedCall
-from ..scheduler.jobs import Estimate, Job
+from ..scheduler.jobs import AnyCell, Estimate, Job
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
 from ..scheduler.task_queue import SHORT_SECONDS, choose_task_seconds, keep_batches_wide, split_into_tasks
@@ -63,10 +63,10 @@ def predict(
     settings: Settings | None = None,
     progress: Progress | None = None,
     batch: int | None = None,
-    missing: Mapping[str, int] | None = None,
+    missing: Sequence[tuple[AnyCell, int]] | None = None,
     show_calls: Callable[[FirstCalls], object] | None = None,
 ) -> Costs:
-    """Estimate the cost of calling `start` with the same arguments. Nothing is written.
+    """Estimate the cost of calling `start` with the same arguments. No run folder is written.
 
     For a neural experiment, real batches are run. Models that the batches need are trained and stay in the cache, so
     their training is not part of the costs.
@@ -76,7 +76,7 @@ def predict(
         settings: Backend and workers of the run.
         progress: Gets a message for each measured cell; by default nothing is shown.
         batch: Replications per batch.
-        missing: For an update, the number of replications that each cell has to play, by key.
+        missing: For an update, the planned cells, each with the number of replications that it has to play.
         show_calls: Called with the first calls of each of the user's classes, before the cells are timed.
 
     Raises:
@@ -91,9 +91,9 @@ def predict(
     measure = measure_trials if is_neural else _measure_simulations
 
     with IsolatedCall.of(settings, progress) as call_isolated:
-        jobs = experiment.jobs(plan_experiment(experiment, call_isolated).cells, settings, batch)
+        cells = plan_experiment(experiment, call_isolated).cells if missing is None else [cell for cell, _ in missing]
+        jobs = experiment.jobs(cells, settings, batch)
         warn_of_unused_gpus(experiment, settings)
-        jobs = [job for job in jobs if missing is None or missing[job.key]]
         if show_calls is not None:
             for cell, specs in select_cells([job.cell for job in jobs if isinstance(job.cell, Cell)]):
                 for calls in call_isolated(f"stepping through {cell.label}", list_first_calls, cell, specs):
@@ -103,7 +103,8 @@ def predict(
 
     work = [(job, settings.share_of(job.cell, batch), estimates[i]) for i, job in enumerate(jobs)]
     if missing is not None:
-        work = [(job, replications[-missing[job.key] :], estimate) for job, replications, estimate in work]
+        counts = {cell.key: count for cell, count in missing}
+        work = [(job, replications[-counts[job.key] :], estimate) for job, replications, estimate in work]
     seconds = sum(CELL_S + estimate.once + len(replications) * estimate.seconds for _, replications, estimate in work)
 
     is_serial = choose_backend(settings, seconds) == "serial"

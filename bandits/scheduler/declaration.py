@@ -5,7 +5,7 @@ Everything that handles runs goes through `Declaration`, for bandit and neural e
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 from .jobs import AnyCell, Job
@@ -13,6 +13,13 @@ from .settings import Settings
 
 if TYPE_CHECKING:
     import pyarrow as pa
+
+# Returns a file that a class of a cell has written in an earlier run. A plan does not build such a cell.
+OutputFinder = Callable[[Any], str | None]
+
+
+def find_no_output(cell: object) -> None:
+    """Let a plan build every cell."""
 
 
 class Declaration(Protocol):
@@ -38,7 +45,9 @@ class Declaration(Protocol):
     def stream_version(self) -> int:
         """Version of the random numbers."""
 
-    def plan(self, *, lenient: bool = False, workers: int = 1) -> tuple[Sequence[AnyCell], Sequence[Any]]:
+    def plan(
+        self, *, lenient: bool = False, workers: int = 1, find_output: OutputFinder = ...
+    ) -> tuple[Sequence[AnyCell], Sequence[Any]]:
         """Return the validated cells, and the pairs that are left out, each with its reason."""
 
     def describe(self, cells: Sequence[Any]) -> tuple[list[dict[str, Any]], pa.Schema]:

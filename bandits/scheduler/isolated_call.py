@@ -2,7 +2,7 @@
 
 This covers the work before the first task: constructing agents to check them, and replaying finished replications. If
 all code comes with the package, functions are called in this process, unless they would open a GPU that workers need.
-This work is no part of a result, so the files that the user's code overwrites in the subprocess are restored.
+This work is no part of a result, so a warning names the files that the user's code writes in the subprocess.
 """
 
 from collections.abc import Callable
@@ -10,7 +10,7 @@ from typing import Any
 
 from ..errors import AdviceWarning, AssumptionWarning, PlayError
 from ..errors.doubts import add_doubt
-from ..plugins.backups import Backups
+from ..plugins.recorder import warn_of_check_outputs
 from ..plugins.user_code import NOTHING, UserCode, user_code
 from .assigned_gpus import NO_GPU
 from .calls import Call
@@ -50,7 +50,7 @@ class IsolatedCall:
         self._isolates_gpus = isolates_gpus
         self._needs_worker = bool(self._code)
         self._worker: Worker | None = None
-        self._backups = Backups()
+        self._written: set[str] = set()
 
     @staticmethod
     def of(settings: Settings, progress: Progress | None = None) -> IsolatedCall:
@@ -72,10 +72,11 @@ class IsolatedCall:
             self._needs_worker = bool(list_gpu_slots(share))
 
     def end(self) -> None:
-        """End the process, and restore the user's files. The next call starts another process."""
+        """End the process, and name the files that the calls have written. The next call starts another process."""
         if self._worker is not None and self._worker.alive:
             self._worker.end()
-        self._backups.restore()
+        warn_of_check_outputs(self._written)
+        self._written.clear()
 
     def __call__(self, what: str, function: Callable[..., Any], *arguments: Any) -> Any:
         """Call a function and return its value, or raise its error.
@@ -99,16 +100,17 @@ class IsolatedCall:
         if self._worker is None or not self._worker.alive:
             self._worker = Worker(self._code, gpu)
 
-        self._worker.send(Call(what, function, arguments, self._limit, self._backups))
+        self._worker.send(Call(what, function, arguments, self._limit))
         if not wait_for_workers([self._worker], PATIENCE_S):
             self._progress.say(f"{what}: this takes a while; Ctrl-C ends it")
         try:
-            value, error, notices = self._worker.receive()
+            value, error, notices, written = self._worker.receive()
         except WorkerEnded as end:
             if end.timed_out:
                 raise PlayError(str(end)) from None
             raise PlayError(f"{what}: the worker process died: {end}") from None
 
+        self._written.update(written)
         for notice in notices:
             if type(notice.message) in (UserWarning, AdviceWarning, AssumptionWarning):
                 add_doubt(notice.message)

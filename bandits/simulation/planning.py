@@ -11,6 +11,7 @@ from ..interfaces import SupportsRemarks, supports
 from ..numerics.streams import Streams
 from ..protocol import Agent, Environment
 from ..registry import lookup
+from ..scheduler.declaration import OutputFinder
 from ..text.wording import join_first_names
 from .cell import Cell, LeftOut, describe_problem_kind
 from .cells.history_size import check_observation_limit, estimate_history_size
@@ -42,6 +43,7 @@ class Plan:
         workers: Processes that will play on this machine, and share its memory.
         unbuilt: Full labels of agents to skip building, because their constructors crash the process.
         lenient: Also leave out pairs with a wrong name or parameter, with the error as the reason.
+        find_output: Returns a file that a class of a cell has written earlier. Such a cell is not built.
     """
 
     make_cell: Callable[..., Cell]
@@ -50,12 +52,19 @@ class Plan:
     workers: int
     unbuilt: Sequence[str]
     lenient: bool
+    find_output: OutputFinder
     cells: dict[str, Cell] = field(default_factory=dict)
     left_out: list[LeftOut] = field(default_factory=list)
     _ignored: dict[int, list[str]] = field(default_factory=dict)  # declarations without effect, by the agent's id
 
     def add_environment(self, env_spec: Spec, agents: Sequence[Spec], should_play: Callable[[Spec], bool]) -> None:
         """Add a cell for each agent that should play the environment, or the reason why it cannot."""
+        players = list(filter(should_play, agents))
+        if players and all(self.find_output(self.make_cell(env_spec, agent_spec)) for agent_spec in players):
+            for agent_spec in players:
+                self._add_unchecked_cell(self.make_cell(env_spec, agent_spec))
+            return
+
         tolerated_errors = (UsageError,) if self.lenient else ()
         try:
             with record_doubts() as env_doubts:
@@ -74,8 +83,12 @@ class Plan:
 
         agents_by_remark: dict[str, list[str]] = {}
         kind = describe_problem_kind(env_spec, env.problem)
-        for agent_spec in filter(should_play, agents):
+        for agent_spec in players:
             cell = self.make_cell(env_spec, agent_spec, problem_kind=kind)
+            if self.find_output(cell):
+                self._add_unchecked_cell(cell)
+                continue
+
             doubts: list[str] = []
             try:
                 if agent_spec.full_label not in self.unbuilt:
@@ -105,12 +118,21 @@ class Plan:
             with suppress(UserWarning):  # a remark stops no run, even where warnings are errors
                 add_doubt(f"{join_first_names(labels, 'and')} on {env_spec.label}: {remark}")
 
-    def _add_cell(self, cell: Cell, env: Environment, doubts: tuple[str, ...]) -> None:
+    def _add_unchecked_cell(self, cell: Cell) -> None:
+        try:
+            self._add_cell(dataclasses.replace(cell, output=self.find_output(cell)))
+        except UsageError as error:  # a wrong parameter
+            if not self.lenient:
+                raise
+            self.left_out.append(LeftOut(cell.environment.label, cell.agent.label, str(error)))
+
+    def _add_cell(self, cell: Cell, env: Environment | None = None, doubts: tuple[str, ...] = ()) -> None:
         if doubts:
             cell = dataclasses.replace(cell, doubts=doubts)
         if cell.key in self.cells:
             raise BadParameter(f"{cell.label} is declared twice: remove one, or change a parameter")
-        cell.keep_sample(env)
+        if env is not None:
+            cell.keep_sample(env)
         self.cells[cell.key] = cell
 
 

@@ -175,7 +175,7 @@ class StoredCode:
                 return f"no record of the code of {name}"
             elif state.fingerprint is None:
                 return f"{name} refers to an object that cannot be compared"
-            elif differing := [entry for entry in entries if not self._is_same_code(entry, state)]:
+            elif differing := [entry for entry in entries if not self._is_same_code(entry, state, cell)]:
                 if resuming and len(differing) < len(entries):
                     continue
                 recorded_hashes = differing[0]["sources"]
@@ -197,7 +197,7 @@ class StoredCode:
     def _get_entries(self, cell: AnyCell, name: Name) -> list[DefinitionEntry]:
         return self._entries.get(("" if self._is_search else cell.key, *name), [])
 
-    def _is_same_code(self, entry: DefinitionEntry, state: CodeState) -> bool:
+    def _is_same_code(self, entry: DefinitionEntry, state: CodeState, cell: AnyCell) -> bool:
         """Compare a record with the present code of a class.
 
         Fingerprints may differ between releases. For an agent or environment of another release the files decide, and
@@ -214,7 +214,7 @@ class StoredCode:
 
         files = {source.sha256 for source in state.sources if source.folder != NOTEBOOK}
         is_replayed = entry["kind"] in ("agent", "environment") and self._release != __version__
-        return is_replayed and bool(files) and files == set(entry["sources"])
+        return is_replayed and not getattr(cell, "output", None) and bool(files) and files == set(entry["sources"])
 
 
 def copy_sources(source: RunFolder, target: RunFolder) -> None:

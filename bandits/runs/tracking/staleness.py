@@ -5,10 +5,12 @@ The key of a cell covers its declaration. The rest is compared with the run's re
 1. The user's agents, environments and trials must have the fingerprints that run.json has.
 2. The inputs that each part lists, such as files and environment variables, must be as they were.
 3. A short replay of a user's agent or environment must give the logged numbers, for some inputs cannot be recorded.
-   A cell that has written files gets no short replay.
 
 The record cannot vouch for a part that lists no inputs, nor for the code of the package and its libraries after an
 upgrade or edit. Then some replications of each part are replayed.
+
+A class that has written files is never replayed. After an upgrade, its cell is kept with a warning if its key,
+fingerprints and inputs are as recorded. Otherwise the cell is stale.
 
 A secret that was recorded with another signing key is unknown, not changed. Its cell is kept with a note, unless a
 replay shows a change. A trial is replayed only if the secret may be a setting.
@@ -26,7 +28,16 @@ from ...analysis.results.trial_log import NeuralLog, open_log
 from ...analysis.results.trials.independence import find_copied_metrics
 from ...errors import DamagedPart, PlayError, RunFolderError, in_one_line
 from ...neural.trials.cells import TrialCell
-from ...plugins.inputs import Change, Input, describe_unknown, find_change, list_unknown_variables, read_state
+from ...plugins.inputs import (
+    VARIABLE_KINDS,
+    Change,
+    Input,
+    describe_unknown,
+    describes_machine,
+    find_change,
+    list_unknown_variables,
+    read_state,
+)
 from ...plugins.recorder import get_recorder
 from ...registry import find
 from ...scheduler.isolated_call import IsolatedCall
@@ -47,6 +58,10 @@ from .provenance import is_same_code, is_same_engine
 from .short_replay import has_other_start
 
 _EXTRA_REPLAYED = 15  # replications replayed along with a part's first: the batch costs hardly more than one
+_KEPT_AFTER_UPGRADE = (
+    "bandits or a library has changed since these results were played. Their class writes files, so no replay has "
+    "compared them: use --rerun to play them again"
+)
 
 
 class StalenessCheck:
@@ -74,18 +89,20 @@ class StalenessCheck:
 
     def find_stale(self, jobs: Sequence[Job], progress: Progress) -> dict[str, str]:
         """Return the reason why each stale cell is stale, by key. All ``jobs`` must have stored results."""
-        same_engine = is_same_engine(self._record)
+        same_engine = self._has_same_engine
         reasons = {job.key: change.reason for job in jobs if (change := self._find_change(job))}
         unverified = [job for job in jobs if job.key not in reasons and not self._is_fully_recorded(job, same_engine)]
 
         cause = "bandits or a library changed"
         if same_engine:
             cause = "the run has no record of its inputs"
-        if unverified:
+        if not all(get_output(job.cell) for job in unverified):
             progress.say(f"{cause}: replaying some finished replications of each cell")
 
         for job in unverified:
-            if not self._reproduces_log(job, self._folder.parts(job.key)):
+            if get_output(job.cell):
+                reasons[job.key] = f"{cause}, and a class that writes files is not replayed"
+            elif not self._reproduces_log(job, self._folder.parts(job.key)):
                 reasons[job.key] = f"other results since {cause}"
         recorded = [job for job in jobs if job.key not in reasons and self._is_fully_recorded(job, same_engine)]
         reasons |= self._check_starts(recorded, progress)
@@ -94,7 +111,7 @@ class StalenessCheck:
     def find_discontinued(self, jobs: Sequence[Job], progress: Progress) -> Iterator[tuple[Job, str]]:
         """Yield the jobs that cannot be resumed, each with the reason."""
         # `is_same_code` also holds if an earlier replay accepted this code.
-        same_engine = is_same_engine(self._record) or is_same_code(self._record)
+        same_engine = self._has_same_engine or is_same_code(self._record)
         say_once = cache(progress.say)
         unchanged = {}
         for job in jobs:
@@ -102,12 +119,12 @@ class StalenessCheck:
             if change and change.is_new_data:
                 yield job, change.reason
             elif change or not self._is_fully_recorded(job, same_engine):
+                if get_output(job.cell):
+                    yield job, change.reason if change else "bandits or a library changed"
+                    continue
                 say_once("replaying some finished replications to check that the code gives the same results")
                 if not self.continues_log(job):
-                    reason = "its code, or a file that it reads, has changed"
-                    if change:
-                        reason = change.reason
-                    yield job, reason
+                    yield job, change.reason if change else "its code, or a file that it reads, has changed"
             else:
                 unchanged[job.key] = job
         for check in (self._check_starts, self._check_secrets):
@@ -126,6 +143,10 @@ class StalenessCheck:
         return bool(present) and not (opposite - present).isdisjoint(self._stored_infinities)
 
     @cached_property
+    def _has_same_engine(self) -> bool:
+        return is_same_engine(self._record)
+
+    @cached_property
     def _stored_infinities(self) -> set[tuple[str, str, bool]]:
         return set(_list_infinities(self._record.declaration))
 
@@ -136,8 +157,10 @@ class StalenessCheck:
         for job in jobs:
             if not isinstance(job, SimulationJob) or not (self._code.states and job.user_code):
                 continue
-            if output := find_output(self._folder, job.key):
+            if output := get_output(job.cell):
                 outputs.append(output)
+                if not self._has_same_engine:
+                    self._record.add_warnings({job.key: [_KEPT_AFTER_UPGRADE]})
                 continue
             try:
                 for part in self._folder.parts(job.key)[:1]:
@@ -166,7 +189,7 @@ class StalenessCheck:
                 may_be_setting[f"a global variable of {entry['name']}"] = not entry.get("redacted")
 
             settings = list(filter(may_be_setting.get, may_be_setting))
-            if settings and "trial" in job.cell.names and self._has_other_results(job):
+            if settings and "trial" in job.cell.names and not get_output(job.cell) and self._has_other_results(job):
                 reasons[job.key] = f"{join_first_names(settings, 'or')} changed"
             else:
                 unknown.update(may_be_setting)
@@ -195,7 +218,9 @@ class StalenessCheck:
         if self._has_other_infinity(job.cell):
             return Change("inf changed between a text and a number")
 
-        inputs = {tuple(entry): None for part_inputs in self._list_inputs(job) for entry in part_inputs or ()}
+        inputs = list({tuple(entry): None for part_inputs in self._list_inputs(job) for entry in part_inputs or ()})
+        if resuming and get_output(job.cell):  # no replay can show that a new job's variables are harmless
+            inputs = [entry for entry in inputs if not (entry[0] in VARIABLE_KINDS and describes_machine(entry[1]))]
         change = find_change(inputs, self._read_state)
         if change and change.is_new_data:
             return change
@@ -205,10 +230,12 @@ class StalenessCheck:
     def _is_fully_recorded(self, job: Job, same_engine: bool) -> bool:
         """Return whether the record covers all that a cell depends on.
 
-        A user's trial does not depend on the engine, which only calls the trial.
+        A user's trial does not depend on the engine, which only calls the trial. For a class that writes files, an
+        unchanged key stands for an unchanged engine.
         """
         is_user_trial = "trial" in job.cell.names and not all(spec.built_in for spec in list_cell_specs(job.cell))
-        return (same_engine or is_user_trial) and None not in self._list_inputs(job)
+        is_trusted = isinstance(job, SimulationJob) and bool(job.cell.output) and not job.cell.stored_key
+        return (same_engine or is_user_trial or is_trusted) and None not in self._list_inputs(job)
 
     def _reproduces_log(self, job: Job, parts: Sequence[Part]) -> bool:
         """Return whether a job reproduces the first replications of each part.
@@ -258,9 +285,9 @@ class StalenessCheck:
         return any(part.last >= n_saved for part in self._folder.listed(cell.key))
 
 
-def find_output(folder: RunFolder, key: str) -> str | None:
-    """Return a file that the user's code has written while it played a cell; None if no part records one."""
-    return next(filter(None, (folder.read_part_metadata(part).get("output") for part in folder.listed(key))), None)
+def get_output(cell: AnyCell) -> str | None:
+    """Return a file that a class of a cell has written in an earlier run, if the cell is therefore unchecked."""
+    return getattr(cell, "output", None)
 
 
 def list_run_inputs(folder: RunFolder) -> list[tuple[str, ...]]:

@@ -21,6 +21,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import PlayError
+from ...plugins.recorder import get_recorder, warn_of_check_outputs
 from ...problem import SparseFeedback
 from ...protocol import Abilities, Agent, Feedback, IntArray
 
@@ -161,6 +162,8 @@ def probe(
     batch_recorder = _Recorder(0, size, pairs, seconds=MAX_SECONDS, rewards=rewards)
     batch_events = batch_recorder.watch(play, rounds)
     rounds = batch_events[pairs[0]][-1].t
+    if file_recorder := get_recorder():
+        warn_of_check_outputs(file_recorder.list_outputs(are_certain=True))
 
     regrets = np.array(
         [event.value for events in batch_events.values() for event in events if event.quantity == "regret"]

@@ -1,13 +1,15 @@
-"""Checks and replays leave the files of a user's class as its last play has written them."""
+"""The engine writes no file of the user's, and constructs a class that has written files only to play it."""
 
 import subprocess
 import sys
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from bandits import load
 from bandits.runs.tracking import staleness
+from bandits.store.run_folder import RunFolder
 
 SAVER = """
 import os
@@ -62,16 +64,191 @@ def test_update_and_verify_leave_the_saved_model(bandits, plugin, save):
 
     assert read_files() == saved != {}
     assert "kept 1 cell" in updated.err and "are kept without a replay" in updated.err
-    assert verified.code == 0 and "not replayed, because it writes files" in verified.out
+    assert verified.code == 1 and "not verified" in verified.out and "--allow-writes" in verified.out
 
 
-def test_replay_of_a_part_without_a_record_of_outputs_leaves_the_saved_model(bandits, plugin, monkeypatch):
+STUDY = """
+from pathlib import Path
+from bandits import Experiment, agent, environment, register_agent, register_environment
+
+def note(name):
+    with open("built.log", "a") as log:
+        print(name, file=log)
+
+@register_environment("shop")
+class Shop:
+    n_arms = 2
+
+    def __init__(self, *, gap=1.0):
+        self.gap = gap
+        note(f"shop {gap}")
+        self.plays = open(f"plays-{gap}.csv", "w", buffering=1)
+
+    def step(self, arm):
+        print(arm, file=self.plays)
+        return self.gap * arm, self.gap * (1 - arm)
+
+@register_agent("saver")
+class Saver:
+    def __init__(self):
+        self.rounds = 0
+        note("saver")
+
+    def select_arm(self):
+        return 0
+
+    def update(self, arm, reward):
+        self.rounds += 1
+        Path("model.txt").write_text(str(self.rounds))
+
+environments = [environment("shop"), environment("bernoulli", means=[0, 1])]
+agents = ["saver", "uniform", "linucb_auto"]  # the last is left out
+EXPERIMENT = Experiment(name="study", environments=environments, agents=agents, horizon=20, replications=1)
+"""
+UPDATE = ["run", "study.py", "--backend", "serial", "--out", "run"]
+
+
+def read_user_folder():
+    files = [path for path in Path().iterdir() if path.is_file()]
+    return {path.name: (path.read_bytes(), path.stat().st_mtime_ns) for path in files}
+
+
+def read_cells(folder="run"):
+    return repr(RunFolder(folder).cells().to_pylist())  # a bound may hold NaN
+
+
+def edit_study(old, new):
+    Path("study.py").write_text(Path("study.py").read_text().replace(old, new))
+
+
+@pytest.fixture
+def finished(bandits):
+    """Play the study, and return what the command has printed."""
+    Path("study.py").write_text(STUDY)
+    played = bandits(*UPDATE)
+    assert played.code == 0
+    return played
+
+
+def test_finished_study_leaves_the_users_folder_byte_for_byte(bandits, finished):
+    files = read_user_folder()
+    cells = read_cells()
+
+    updated = bandits(*UPDATE)
+    previewed = bandits(*UPDATE, "--dry-run")
+    longer = bandits(*UPDATE, "--dry-run", "--horizon", 30)
+    resumed = bandits("resume", "run")
+    verified = bandits("verify", "run")
+
+    assert read_user_folder() == files and files["model.txt"][0] == b"20"
+    assert read_cells() == cells and len(RunFolder("run").read_record().left_out) == 2
+    assert [answer.code for answer in (updated, previewed, longer, resumed, verified)] == [0, 0, 0, 0, 1]
+    assert "kept 4 cells" in updated.err and "kept 4 cells" in previewed.out
+    assert "does not time 3 cells" in longer.err and "1 cell, 1 replication" in longer.out
+    assert verified.out.count("not verified") == 3 and "DAMAGED" not in verified.out
+    assert [finished.err.count(f"{name} during a check") for name in ("built.log", "model.txt")] == [1, 1]
+    assert "during a check" not in updated.err
+
+
+def test_update_constructs_only_the_new_cells_and_describes_them_as_a_new_run_does(bandits, finished):
+    edit_study('[environment("shop"), ', '[environment("shop"), environment("shop", gap=2.0), ')
+    Path("built.log").unlink()
+    plays = read_user_folder()["plays-1.0.csv"]
+
+    assert "kept 4 cells" in bandits(*UPDATE).err
+
+    assert read_user_folder()["plays-1.0.csv"] == plays
+    assert set(Path("built.log").read_text().splitlines()) == {"shop 2.0", "saver"}
+    bandits(*UPDATE[:-1], "fresh")
+    assert read_cells() == read_cells("fresh")
+
+
+@pytest.mark.slow
+def test_cells_from_replaced_results_get_their_own_rows_without_a_check(bandits, finished):
+    cells = read_cells()
+    edit_study("n_arms = 2", "n_arms = 3")
+    assert "2 stale" in bandits(*UPDATE).err and read_cells() != cells
+    edit_study("n_arms = 3", "n_arms = 2")
+    files = read_user_folder()
+
+    assert "2 from replaced results" in bandits(*UPDATE).err
+    assert read_user_folder() == files and read_cells() == cells
+
+
+def test_upgrade_keeps_the_saved_model_and_stores_a_warning(bandits, plugin, monkeypatch):
     plugin(SAVER.format(save=WRITE))
     bandits(*RUN)
-    monkeypatch.setattr(staleness, "find_output", lambda folder, key: None)  # as in a run of 0.20.0
+    files = read_user_folder()
+    monkeypatch.setattr(staleness, "is_same_engine", lambda record: False)
 
     assert "kept 1 cell" in bandits(*RUN).err
-    assert read_files() == {"model.txt": b"150"}
+    assert read_user_folder() == files
+    assert "no replay has compared them" in bandits("show", "run").out
+
+
+def test_edited_class_is_replayed_only_with_the_flag_of_verify(bandits, plugin):
+    plugin(SAVER.format(save=WRITE))
+    bandits(*RUN)
+    assert bandits("verify", "run", "--allow-writes").code == 0
+    plugin(SAVER.format(save=WRITE).replace("return 0", "return 1"))
+    files = read_user_folder()
+
+    assert "writes files such as" in bandits("resume", "run", "--replications", 2).err
+    assert read_user_folder() == files
+    assert "DIFFERS" in bandits("verify", "run", "--allow-writes").out
+
+
+@pytest.mark.slow
+def test_class_that_no_longer_writes_is_verified_again(bandits, plugin):
+    for save in (WRITE, "pass"):
+        plugin(SAVER.format(save=save))
+        bandits(*RUN)
+
+    assert bandits("verify", "run").code == 0
+
+
+@pytest.mark.parametrize(("statement", "is_written"), [("table[0]", False), ("table[0] += 1; table.flush()", True)])
+def test_mapped_table_counts_as_written_only_if_it_has_changed(bandits, plugin, statement, is_written):
+    np.zeros(2).tofile("table.bin")
+    plugin("import numpy as np" + SAVER.format(save=f'table = np.memmap("table.bin", dtype=float); {statement}'))
+    before = read_user_folder()["table.bin"]
+
+    assert ("table.bin" in bandits(*RUN).err) == is_written
+    assert bandits("verify", "run").code == is_written
+    assert (read_user_folder()["table.bin"] != before) == is_written
+
+
+TRIAL = """
+from pathlib import Path
+from bandits import NeuralExperiment, register_trial, trial
+
+@register_trial("logger")
+class Logger:
+    headline = ("loss",)
+
+    def __init__(self):
+        Path("train.log").write_text("")
+
+    def run(self, batch):
+        Path("train.log").write_text("trained")
+        batch.log(1, "loss", float(batch.replications[0]))
+
+EXPERIMENT = NeuralExperiment(name="study", trials=[trial("logger")], replications=2)
+"""
+
+
+@pytest.mark.slow
+def test_finished_trial_that_writes_files_is_not_constructed(bandits):
+    pytest.importorskip("torch")
+    Path("study.py").write_text(TRIAL)
+    assert bandits(*UPDATE).code == 0
+    files = read_user_folder()
+    cells = read_cells()
+
+    answers = [bandits(*UPDATE), bandits(*UPDATE, "--dry-run"), bandits("resume", "run"), bandits("verify", "run")]
+
+    assert [answer.code for answer in answers] == [0, 0, 0, 1]
+    assert read_user_folder() == files and read_cells() == cells
 
 
 @pytest.mark.slow
