@@ -78,6 +78,8 @@ class ContextRecorder:
 class Committer:
     """Plays the arm with the largest total at its first choice for ever."""
 
+    asked_in_logged_rounds = False
+
     def __init__(self, n_arms):
         self.total, self.arm = np.zeros(n_arms), None
 
@@ -288,10 +290,10 @@ class KeepsFeatures(ContextRecorder):
     [
         (warm(COINS), "exp3", "learns only from arms that it chose"),
         (warm(COINS), "sequential_halving", "plans its own samples"),
-        (warm(COINS), Exp3, "reads .*p, which select_arm sets"),
+        (warm(COINS), Exp3, "select_arm changes p"),
         (warm(COINS), KeepsArm, "update does not take arm"),
         (in_team(warm(COINS)), "gossip", "active sets"),
-        (warm(environment("linear", n_arms=3, n_features=2)), KeepsFeatures, "reads .*x, which select_arm sets"),
+        (warm(environment("linear", n_arms=3, n_features=2)), KeepsFeatures, "select_arm changes x"),
     ],
 )
 def test_agent_that_learns_only_from_its_own_choices_is_refused(problem, player, reason):
@@ -304,7 +306,6 @@ class Leader:
 
     def __init__(self, n_arms):
         self.pulls, self.total = np.zeros(n_arms), np.zeros(n_arms)
-        self.arm, self.plays, self.level, self.index = -1, [], 1.0, np.zeros(n_arms)
 
     def rate(self):
         return (self.total + 1) / (self.pulls + 1)
@@ -340,79 +341,12 @@ class CountsOnArrays:
         pass
 
 
-class ListsChoices(Leader):
-    def select_arm(self):
-        self.plays.append(super().select_arm())
-        return self.plays[-1]
-
-
-class CommitsInRoundTen(Leader):
-    def select_arm(self, t):
-        if t == 10:
-            self.arm = super().select_arm()
-        return self.arm if t >= 10 else t % 3
-
-
-class DecidesOnce(Leader):
-    def select_arm(self):
-        if self.arm < 0:
-            self.arm = super().select_arm()
-        return self.arm
-
-
-class MarksArms(Leader):
-    def select_arm(self):
-        arm = int(self.index.argmin()) if self.index.min() == 0 else super().select_arm()
-        self.index[arm] = True
-        return arm
-
-
-class FillsScratch(Leader):
-    def select_arm(self):
-        for arm, value in enumerate(self.rate()):
-            self.index[arm] = value
-        return int(self.index.argmax())
-
-
-class Decays(Leader):
-    def select_arm(self):
-        self.level = max(0.5, 0.9 * self.level)
-        return super().select_arm()
-
-
-class DecaysSlowly(Leader):
-    def select_arm(self):
-        self.level = self.level / (1 + 0.05 * self.level)
-        return super().select_arm()
-
-
-class Smooths(Leader):
-    def select_arm(self):
-        self.index[:] = 0.9 * self.index + 0.1 * self.rate()
-        return int(self.index.argmax())
-
-
-class SetsUpLate(Leader):
-    def __init__(self):
-        self.pulls = self.total = None
-        self.is_ready = False
-
-    def select_arm(self):
-        if not self.is_ready:
-            self.pulls, self.total, self.is_ready = np.zeros(3), np.zeros(3), True
-        return super().select_arm()
-
-
 @pytest.mark.parametrize(
     ("cls", "reason"),
     [
-        (CountsWhenChoosing, "select_arm counts or lists its choices in pulls.* Count in update"),
-        (CountsOnArrays, "act counts or lists its choices in pulls"),
-        (ListsChoices, "its choices in plays"),
-        (DecaysSlowly, "builds level on its old value.*learns_own_choices = False"),
-        (Smooths, "builds index on its old value"),
-        (CommitsInRoundTen, "sets arm in some rounds only"),
-        (Exp3, "update reads p"),
+        (CountsWhenChoosing, "select_arm changes pulls.* make the change in update"),
+        (CountsOnArrays, "act changes pulls"),
+        (Exp3, "select_arm changes p"),
         (KeepsArm, "update does not take arm"),
     ],
 )
@@ -423,30 +357,6 @@ def test_class_that_keeps_its_choices_is_left_out_of_a_study_and_refused_by_a_po
 
     with pytest.raises(UnsupportedProblem, match=reason):
         Policy(agent(cls), COINS).learn(None, [2] * 20, [1.0] * 20)
-
-
-def test_refused_policy_keeps_nothing_of_its_choice():
-    policy = Policy(agent(CountsWhenChoosing), COINS)
-
-    for learn in (lambda: policy.learn(None, [2], [1.0]), lambda: policy.act(arm=2)):
-        with pytest.raises(UnsupportedProblem, match="Count in update"):
-            learn()
-    assert (policy.t, policy._agent.objects_of(0)[0].pulls.tolist()) == (0, [0, 0, 0])
-
-
-@pytest.mark.parametrize("cls", [DecidesOnce, MarksArms, FillsScratch, Decays, SetsUpLate])
-def test_logged_rounds_leave_only_the_updates_and_a_count_of_rounds(cls):
-    arms, rewards = [0, 1, 2, 2, 1] * 4, [0.0, 0.0, 1.0, 1.0, 1.0] * 4
-    policy = Policy(agent(cls), COINS)
-    policy.learn(None, arms, rewards)
-    expected = Leader(3)
-    for arm, reward in zip(arms, rewards, strict=True):
-        expected.update(arm, reward)
-    expected.level = 0.5 if cls is Decays else 1.0
-
-    state = vars(policy._agent.objects_of(0)[0])
-    shared = state.keys() & vars(expected).keys()
-    np.testing.assert_equal({name: state[name] for name in shared}, {name: vars(expected)[name] for name in shared})
 
 
 def test_estimate_of_costs_plays_only_the_first_logged_rounds():

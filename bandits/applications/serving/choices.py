@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import BindingWarning, PolicyFileError, warn_at_caller
+from ...protocol import Agent, IntArray
 from ...simulation.attribute_paths import matches_path
 from ...simulation.checking.choice_state import ChoiceState, Lending
 from ...simulation.delays.round_state import find_user_agent, read_array_state
@@ -16,6 +17,7 @@ from ...simulation.plain.agent import PlainAgent
 from ...simulation.plain.late_rewards import Choice, copy_choice, lend_choice
 from .knowledge import is_array, is_plain
 
+_CHECKED_CHOICES = 256  # as many as in the probe of a simulation
 _CONTAINERS: dict[str, Any] = {"list": list, "tuple": tuple, "set": set, "dict": dict}
 
 
@@ -31,12 +33,24 @@ class PendingChoices:
     def __init__(self, agent: object) -> None:
         self.by_round: dict[int, Choice] = {}
         self._holder = find_user_agent(agent)
-        self._state = ChoiceState()
+        self._state = ChoiceState(is_declared=True)
+        self._checked_choices = 0
         if isinstance(self._holder, PlainAgent):
             self._state = self._holder.read_choice_state()
             (self._holder,) = self._holder.objects_of(0)
         elif self._holder is not None:
             self._state = read_array_state(self._holder)
+
+    def ask(self, agent: Agent, t: int, context: Any) -> IntArray:
+        """Return the agent's choice. The first choices also show whether the inferred attributes are complete."""
+        if self._state.is_declared or self._checked_choices == _CHECKED_CHOICES:
+            return agent.act(t, context)
+
+        self._checked_choices += 1
+        before = self._state.freeze(self._holder)
+        action = agent.act(t, context)
+        self._state.compare(self._holder, before)
+        return action
 
     def keep(self, t: int) -> None:
         """Keep the attributes of the round that has just been played."""

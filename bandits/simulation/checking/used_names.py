@@ -65,6 +65,12 @@ def list_class_functions(cls: type) -> list[FunctionType]:
     return [function for base in cls.__mro__ for member in vars(base).values() for function in list_functions(member)]
 
 
+def list_inherited_names(cls: type) -> set[str]:
+    """Return the attributes that the built-in parents of a user's class name, and so look after themselves."""
+    bases = [base for base in cls.__mro__[1:] if is_package_code(base)]
+    return {name for base in bases for function in list_class_functions(base) for name in list_names(function.__code__)}
+
+
 def is_own_helper(holder: object, name: str, ignoring: Collection[str] = ()) -> bool:
     """Return whether another method of an object or class, except for some, names this method, and so may call it."""
     cls = holder if isinstance(holder, type) else type(holder)

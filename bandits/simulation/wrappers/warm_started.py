@@ -4,6 +4,7 @@ import contextvars
 from collections.abc import Callable
 from typing import Any
 
+from ...errors import PlayError, UnsupportedProblem
 from ...numerics.capture import ROUND, call_later
 from ...protocol import Agent, Feedback, IntArray
 from ..captured_round import CapturedRound, _AgentCalls
@@ -44,7 +45,10 @@ class WarmStarted:
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does."""
-        self.learn_history()
+        try:
+            self.learn_history()
+        except UnsupportedProblem as refusal:  # of a round or replication that the plan has not tried
+            raise PlayError(str(refusal)) from refusal
         return self.agent.act(t + self.rounds, context)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
