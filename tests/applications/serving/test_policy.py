@@ -243,12 +243,25 @@ def test_sliding_window_may_exceed_the_horizon(knowledge_of):
 
 def test_oldest_rounds_are_forgotten_when_too_many_wait():
     policy = Policy(agent("ucb1"), COINS, most_waiting=2)
-    for _ in range(3):
+    policy.act_many(2)
+    with pytest.warns(UserWarning, match=r"round 1 never got a reward .* call update\(t, 0\)"):
         policy.act()
     policy.update(2, 1.0)
 
     with pytest.raises(BadParameter, match="round 1 is not pending"):
         policy.update(1, 1.0)
+
+
+def test_policy_warns_only_once_of_dropped_rounds():
+    policy = Policy(agent("linucb_disjoint"), LINEAR, most_waiting=100)
+
+    with pytest.warns(UserWarning, match="never got a reward") as caught:
+        for _ in range(4):
+            policy.act_many(np.ones((100, 3)))
+        policy.act(np.ones(3))
+
+    assert len(caught) == 1
+    assert caught[0].filename == __file__
 
 
 def test_placeholder_for_an_unobserved_arm_is_ignored(knowledge_of):
