@@ -193,6 +193,15 @@ def test_error_of_a_constructor_comes_before_a_missing_method():
     assert refusal.index("rates.csv") < refusal.index("needs a method step") < refusal.index("class ReaderWrapper")
 
 
+@pytest.mark.parametrize("make_generator", [random.Random, np.random.RandomState])
+def test_rng_that_is_used_as_a_number_is_told_the_name(make_generator):
+    class Seeded(Stairs):
+        def __init__(self, rng):
+            self.random = make_generator(rng)
+
+    assert "for a number, name it seed" in read_refusal(Seeded, "ucb1")
+
+
 def test_error_in_play_is_followed_by_the_conventions():
     class FromOne:
         def __init__(self, K): ...

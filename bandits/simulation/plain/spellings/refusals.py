@@ -80,7 +80,13 @@ def explain_constructor_error(
     if faults[1:] or not all(isinstance(other, UnsupportedProblem) for other in errors):
         refuse_unfit(reading, reading.make, problem, given, faults)
 
-    filled = reading.constructor.call.names.values()
+    names = reading.constructor.call.names
+    if "rng" in names and isinstance(error, TypeError | ValueError) and "seed" in str(error):  # as from Random(rng)
+        raise BadParameter(
+            f"{faults[0]}. '{names['rng']}' gets a NumPy generator: for a number, name it seed"
+        ) from error
+
+    filled = names.values()
     inherited = [p.name for p in list_parameters(reading.make) if isinstance(p, Forwarded) and p.name in filled]
     if inherited and isinstance(error, TypeError):
         raise BadParameter(
