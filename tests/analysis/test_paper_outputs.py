@@ -10,7 +10,6 @@ from bandits import Experiment, agent, environment, load, register_environment, 
 from bandits.analysis.report import write_report
 from bandits.analysis.results.log import Log
 from bandits.analysis.statistics.comparison import note_rare_failures
-from bandits.environments import GaussianSideObservations
 from bandits.errors import BadParameter, NotLogged
 from bandits.runs import start
 from bandits.scheduler import Settings
@@ -318,17 +317,14 @@ def build_matrix(level):
     return {"means": [1.0, 0.7, 0.2], "sigma": sigma}
 
 
-def test_subclass_gives_the_axis_that_the_error_beside_matrices_points_to():
+def test_own_coordinate_gives_the_axis_that_the_error_beside_matrices_points_to():
     worlds = [environment("gaussian_side_observations", **build_matrix(level)) for level in (0.5, 2.0)]
     by_matrix = simulate(worlds, "uniform", horizon=10, replications=2)
-    with pytest.raises(BadParameter, match=r"If a matrix is built from level, register a subclass.*side-observations"):
+    with pytest.raises(BadParameter, match=r"If a matrix is built from level, add .with_coordinates\(level="):
         by_matrix.pivot("level")
 
-    class Revealing(GaussianSideObservations):
-        def __init__(self, streams, *, level=1.0):
-            super().__init__(streams, **build_matrix(level))
-
-    log = simulate([environment(Revealing, level=x) for x in (0.5, 2.0)], "uniform", horizon=10, replications=2)
+    worlds = [world.with_coordinates(level=level) for world, level in zip(worlds, (0.5, 2.0), strict=True)]
+    log = simulate(worlds, "uniform", horizon=10, replications=2)
     assert log.pivot("level").columns.tolist() == [0.5, 2.0]
     assert log.summary()["bound"].tolist() == by_matrix.summary()["bound"].tolist()
 
@@ -342,8 +338,8 @@ def test_subclass_gives_the_axis_that_the_error_beside_matrices_points_to():
         lambda level: COINS,
     ],
 )
-def test_function_that_returns_a_declaration_is_pointed_to_a_subclass(function):
-    with pytest.raises(BadParameter, match="register a subclass"):
+def test_function_that_returns_a_declaration_is_pointed_to_own_coordinates(function):
+    with pytest.raises(BadParameter, match="with_coordinates"):
         register_environment("declared")(function)
         simulate(environment("declared", level=2.0), "uniform", horizon=10, replications=2)
 

@@ -20,7 +20,7 @@ def list_report_axes(cells: Sequence[CellInfo]) -> list[str]:
     parameter is swept.
     """
     swept = list_swept_coordinates(cells)
-    swept.sort(key=lambda coordinate: not coordinate.is_size)
+    swept.sort(key=lambda coordinate: (not coordinate.is_own, not coordinate.is_size))
     swept = [outer for outer in swept if not any(inner.name.startswith(f"{outer.name}.") for inner in swept)]
     axes = []
     for group in group_by(swept, lambda coordinate: _partition_cells(cells, coordinate)).values():
@@ -50,7 +50,7 @@ def _is_drawable(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
         return False
     if any(isinstance(coordinate.read(cell), list | dict) for cell in cells):
         return False
-    if coordinate.kind == "agent" or coordinate.is_horizon:
+    if coordinate.kind == "agent" or coordinate.is_horizon or coordinate.is_own:
         return True
     swept = [point for point in find_families(cells, coordinate.name).points if point.is_swept]
     panels = [[point.facts for point in points] for points in group_by(swept, lambda point: point.panel).values()]
@@ -67,7 +67,7 @@ def _are_related(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
     for other in list_coordinates(cells):
         values = [other.read(cell) for cell in cells]
         is_layer = set(other.path.split(".")) == {"of"}  # its own parameters are listed, too
-        if other.kind == "agent" or other.is_size or is_layer or values == positions:
+        if other.kind == "agent" or other.is_size or other.is_own or is_layer or values == positions:
             continue
         if not (is_long and all(is_number(value) or isinstance(value, list) for value in values)):
             return False

@@ -16,10 +16,9 @@ from ...system.signatures import read_signature
 from ..checking.observation_checks import check_noise_matrix
 from ..plain.forms import accepts_arguments, has_plain_methods
 from ..specs import Spec
-from ..specs.classes import SUBCLASS_REMEDY
+from ..specs.classes import FUNCTION_REMEDY
 
 REMEDY = "For a class that plays one replication, let the constructor take rng, not streams"
-_FUNCTION_REMEDY = f"In place of a function that returns environment(...), {SUBCLASS_REMEDY}"
 _NEEDS_BATCHED_METHODS = "needs act(t, context) and update(t, action, feedback) for all replications at once"
 
 
@@ -36,7 +35,7 @@ def build_batched_environment(spec: Spec, streams: Streams) -> Environment:
         if error.__cause__ is None or "streams" in read_signature(entry.target).parameters:
             raise
         if inspect.isfunction(entry.target):
-            raise BadParameter(f"environment {spec.label} is a function without streams. {_FUNCTION_REMEDY}") from error
+            raise BadParameter(f"environment {spec.label} is a function without streams. {FUNCTION_REMEDY}") from error
         raise BadParameter(f"{error}. {REMEDY}") from error
     check_environment(spec, environment)
     return environment
@@ -47,7 +46,7 @@ def check_environment(spec: Spec, environment: Environment) -> None:
     if spec.built_in:  # the contract tests have checked it
         return
     if isinstance(environment, Spec):
-        raise BadParameter(f"environment {spec.label} returns a declaration. {_FUNCTION_REMEDY}")
+        raise BadParameter(f"environment {spec.label} returns a declaration. {FUNCTION_REMEDY}")
     if not isinstance(getattr(environment, "problem", None), Problem):
         raise BadParameter(f"environment {spec.label} has no attribute 'problem' of type Problem. {REMEDY}")
     for name, arguments in (("step", ("t", "action")), ("observe", ("t",))):

@@ -12,9 +12,9 @@ from ...system.signatures import read_signature
 from ..memo import memoised
 from .hints import split_union
 
-SUBCLASS_REMEDY = (
-    "register a subclass of the built-in class that takes your parameter: see 'A noise matrix from one number' in "
-    "side-observations.md"
+FUNCTION_REMEDY = (
+    "A function that returns environment(...) cannot be registered, unlike a subclass of the built-in class. Call the "
+    "function for each value, and make the value an axis with .with_coordinates(name=value)"
 )
 
 

@@ -22,7 +22,7 @@ from ...registry import Entry, LaterParameter
 from ...system.signatures import read_signature
 from ..delays.schedule import Arrivals
 from ..value_copies import copy_value
-from .classes import SUBCLASS_REMEDY, list_inherited_parameters, read_parameters, read_type_hints
+from .classes import FUNCTION_REMEDY, list_inherited_parameters, read_parameters, read_type_hints
 from .hints import asks_for_list, asks_for_tuple, coerce_value, convert_whole_numbers
 from .large_defaults import describe_large
 from .receivers import find_receivers
@@ -262,7 +262,7 @@ def _describe_unknown(entry: Entry, name: str, accepted: list[str]) -> BadParame
     if name in read_signature(entry.target).parameters.keys() - {"problem", "streams"}:
         advice = f"Write it after a star, as in __init__(self, ..., *, {name}): parameters are keyword-only."
         if entry.kind == "environment" and inspect.isfunction(entry.target):
-            advice += f" In place of a function that returns environment(...), {SUBCLASS_REMEDY}."
+            advice += f" {FUNCTION_REMEDY}."
     message = f"{entry.kind} '{entry.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {advice}"
     return BadParameter(message, parameter=name)
 

@@ -11,9 +11,9 @@ import pytest
 from scipy import special
 
 from bandits import Feedback, Streams, agent, environment, simulate
-from bandits.agents.side_observations._graph_losses import compute_independence_number
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.feedback_graph import FeedbackGraph
+from bandits.theory.independence import compute_independence_number
 
 MEANS = [0.3, 0.8, 0.6, 0.5, 0.7]
 

@@ -7,6 +7,7 @@ differ. Other cells with equal labels get a distinguishing suffix.
 """
 
 import json
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -71,7 +72,10 @@ def join_cells(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lam
     for cell in cells:
         first = unique.setdefault(cell.key, cell)
         _check_parents(first, cell)
-        unique[cell.key] = replace(first, replications=max(first.replications, cell.replications))
+        replications = max(first.replications, cell.replications)
+        unique[cell.key] = replace(
+            first, replications=replications, coordinates={**cell.coordinates, **first.coordinates}
+        )
     environments = group_by(unique.values(), lambda cell: cell.environment_identity).values()
     pooled = {cell.key: cell for group in environments for cell in _pool_seeds(group, setup)}
     return [pooled[key] for key in unique if key in pooled]
@@ -152,7 +156,8 @@ def _pool_cells(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], sha
     sources = tuple(Source(by_seed[seed].key, seed, offset) for seed, offset in offsets.items() if seed in by_seed)
     bounds = {None if cell.bound is None else cell.bound.constants.tobytes() for cell in cells}
     if len(bounds) > 1 or any(cell.fewest_samples != first.fewest_samples for cell in others):
-        first = replace(first, bound=None, more_bounds=(), fewest_samples=None)
+        constant = first.bound_constant if len(bounds) == 1 else math.nan
+        first = replace(first, bound=None, more_bounds=(), fewest_samples=None, bound_constant=constant)
     if any(cell.upper_bound != first.upper_bound for cell in others):
         first = replace(first, upper_bound=None)
 

@@ -26,6 +26,7 @@ def read_facts(table: CellTable, timing: Mapping[str, Any], run: str = "", strea
     parse = cache(json.loads)  # cells with equal parameters share their arrays
     decode = cache(decode_label)
     rows = [complete_cell_row(row, flatten_nested) for row in (table if isinstance(table, list) else list_rows(table))]
+    quantities: dict[str, dict[tuple[str, str], float]] = {}  # the cells of an environment compute each once
     cells = [
         CellInfo(
             cell=row["cell"],
@@ -36,7 +37,8 @@ def read_facts(table: CellTable, timing: Mapping[str, Any], run: str = "", strea
             horizon=row["horizon"],
             checkpoints=np.array(row["checkpoints"], dtype=np.int64),
             replications=row["replications"],
-            bound=read_main_bound(row),
+            bound=(bound := read_main_bound(row)),
+            bound_constant=None if bound is None else bound.constant,
             bound_status=row.get("bound_status") or "proved",
             seconds=seconds_each(timing, row["cell"]),
             python_replications=timing.get(row["cell"], {}).get("python_replications"),
@@ -66,11 +68,18 @@ def read_facts(table: CellTable, timing: Mapping[str, Any], run: str = "", strea
             fixed_budget=bool(row.get("fixed_budget")),
             environment_versions=json.loads(row.get("environment_versions") or "{}"),
             agent_versions=json.loads(row.get("agent_versions") or "{}"),
+            coordinates=_read_coordinates(row),
+            quantities=quantities.setdefault(row["environment"], {}),
         )
         for row in rows
     ]
 
     return _add_version_parameters(_add_version_parameters(cells, "agent"), "environment")
+
+
+def _read_coordinates(row: Mapping[str, Any]) -> dict[str, Any]:
+    stored = {kind: json.loads(row.get(f"{kind}_coordinates") or "{}") for kind in ("environment", "agent")}
+    return {f"{kind}.{name}": value for kind, values in stored.items() for name, value in values.items()}
 
 
 def read_key_parameters(

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 from ....errors import BadParameter, did_you_mean
 from ....errors.doubts import add_doubt
 from ....registry import find
-from ....simulation.specs.classes import SUBCLASS_REMEDY
 from ....simulation.specs.values import format_for_label
 from ....system.shell import shell_quote
 from ....text.labels import (
@@ -31,20 +30,31 @@ from ....text.labels import (
     join_settings,
     list_settings,
     make_setting,
+    make_title,
     print_label,
 )
 from ....text.wording import join_first_names
 from ..caveats.mixed_code import describe_mixed_code
 from ..caveats.partial_means import describe_partial_means
-from ..cells import KINDS, CellInfo, is_matrix, name_kind
+from ..cells import KINDS, CellInfo, is_matrix, name_kind, varied
 from ..grouping import group_by
 from ..reading.horizons import label_without_horizon
 from ..records import Records
 from ..tables.identification import choose_ranking
 from ..tables.running_time import list_timing_caveats, select_timed_cells
 from ..tables.summaries import explain_uncounted_column
-from .coordinates import N_BANDITS, Coordinate, find_size, is_number, list_coordinates, make_value_key, sort_values
+from .coordinates import (
+    N_BANDITS,
+    Coordinate,
+    find_derived,
+    find_size,
+    is_number,
+    list_coordinates,
+    make_value_key,
+    sort_values,
+)
 from .family_rule import find_shared_title, label_families, spans_values
+from .quantities import QUANTITIES
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -95,6 +105,7 @@ class Families:
         values: The parameter's values, in order.
         is_size: Whether the parameter is the horizon, or the number of arms, learners or features.
         alias: The second spelling by which the parameter was asked for, such as ``message_delay``; else "".
+        title: The label of the axis, for a quantity or an own coordinate; else "".
     """
 
     parameter: str
@@ -104,11 +115,18 @@ class Families:
     values: list[Any]
     is_size: bool = field(default=False, kw_only=True)
     alias: str = field(default="", kw_only=True)
+    title: str = field(default="", kw_only=True)
 
     @property
     def numeric(self) -> bool:
         """Whether all values are finite numbers."""
         return all(is_number(value) and math.isfinite(value) for value in self.values)
+
+
+class TiedHead(str):
+    """The head of a column, such as "3 #2", for one of several environments or agents that have the same value."""
+
+    value: Any
 
 
 def find_families(cells: Sequence[CellInfo], target: str) -> Families:
@@ -119,12 +137,12 @@ def find_families(cells: Sequence[CellInfo], target: str) -> Families:
         target: ``environment.gap`` or ``agent.c``, or with a registered name in front, as for ``Experiment.sweep``.
             The name alone is enough if only one swept parameter has that name. Sizes need no parameter:
             ``horizon``, ``n_arms``, ``n_learners`` and ``n_features``, or T, K, N and d. M is the number of bandits,
-            unless a parameter has that name.
+            unless a parameter has that name. For quantities and own coordinates, see `pivot`.
 
     Raises:
         BadParameter: There is no such parameter, or it takes one value only.
     """
-    coordinate = _resolve_coordinate(cells, target)
+    coordinate = resolve_coordinate(cells, target)
     for line in describe_unknown_defaults(cells, target):
         add_doubt(line)
 
@@ -137,7 +155,11 @@ def find_families(cells: Sequence[CellInfo], target: str) -> Families:
     owner = owners.pop() if len(owners) == 1 else ""
     values = sort_values(point.value for point in points if point.has_position)
     alias = target.rpartition(".")[2] if swept[0].facts.find_alias(coordinate.kind, target) else ""
-    return Families(coordinate.path, coordinate.kind, owner, points, values, is_size=coordinate.is_size, alias=alias)
+    title = coordinate.path if coordinate.is_own else ""
+    if coordinate.quantity:
+        title = QUANTITIES[coordinate.quantity].title
+    sweep = Families(coordinate.path, coordinate.kind, owner, points, values)
+    return replace(sweep, is_size=coordinate.is_size, alias=alias, title=title)
 
 
 def pivot(log: Records, against: str, at: int | None = None, *, column: str | None = None) -> pd.DataFrame:
@@ -150,12 +172,15 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     Args:
         log: The log of the run.
         against: A parameter, such as ``environment.gap``, ``agent.c`` or ``ucb1.c``; or ``horizon``, ``n_arms``,
-            ``n_learners`` or ``n_features``, which may be written T, K, N and d; or M, the number of bandits.
+            ``n_learners`` or ``n_features``, which may be written T, K, N and d; or M, the number of bandits. Or a
+            quantity: ``degree``, ``diameter`` or ``spectral_gap`` of a network, ``degree`` or ``independence_number``
+            of a feedback graph, or ``bound_constant``. Or a name from `Spec.with_coordinates`. Environments with the
+            same value each have a column, in the order of declaration.
         at: Round, which must be a checkpoint; by default the horizon.
         column: Log column; the default comes from `Log.column`.
 
     Raises:
-        BadParameter: There is no such parameter, or it does not vary.
+        BadParameter: There is no such coordinate, it does not vary, or it is undefined on an environment.
     """
     import pandas as pd
 
@@ -181,6 +206,7 @@ def make_value_index(values: Sequence[Any], name: str) -> pd.Index:
     """Return the values of `arrange_sweep` as an index in which None stays None."""
     import pandas as pd
 
+    values = [value.value if isinstance(value, TiedHead) else value for value in values]
     values = [str(value) if isinstance(value, str) else value for value in values]
     return pd.Index(values, name=name, dtype=object if None in values else None)
 
@@ -196,12 +222,17 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
         make_value_key(value): value if value is None or is_number(value) else text
         for value, text in zip(sweep.values, format_values(sweep.values), strict=True)
     }
+    ranks = _rank_ties(sweep.points, sweep.kind) if sweep.title else {}
+    n_tied = Counter(value for value, _ in {(make_value_key(p.value), ranks.get(p.facts.key, 0)) for p in sweep.points})
+    by_value = {key: _number_head(head, n_tied[key]) for key, head in heads.items()}
+    all_heads = [head for tied in by_value.values() for head in tied]
+
     rows: Rows = {}
     for point in sweep.points:
         if point.has_position:
-            columns = [heads[make_value_key(point.value)]]
+            columns = [by_value[make_value_key(point.value)][ranks.get(point.facts.key, 0)]]
         elif sweep.kind == "agent":
-            columns = list(heads.values())
+            columns = all_heads
         else:
             continue
         row = rows.setdefault((point.panel, point.curve), {})
@@ -213,7 +244,38 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
                 "load one run at a time"
             )
         row.update(dict.fromkeys(columns, point.facts))
-    return list(heads.values()), rows
+    return all_heads, rows
+
+
+def _rank_ties(points: Sequence[Point], kind: str) -> dict[str, int]:
+    """Number the different environments or agents of a family that have one value: 0, 1, ..., by the key of a cell."""
+    ranks = {}
+    for tied in group_by(points, lambda point: (point.family(kind), make_value_key(point.value))).values():
+        members = group_by(tied, lambda point: getattr(point.facts, kind)).values()
+        ranks |= {point.facts.key: rank for rank, alike in enumerate(members) for point in alike}
+    return ranks
+
+
+def _number_head(head: Any, n_tied: int) -> list[Any]:
+    """Return the heads of the columns for one value."""
+    if n_tied < 2:
+        return [head]
+    heads = [TiedHead(f"{format_value(head)} #{number}") for number in range(1, n_tied + 1)]
+    for tied in heads:
+        tied.value = head
+    return heads
+
+
+def _describe_ties(points: Sequence[Point], axis: Coordinate) -> list[str]:
+    """Return a sentence for each value of a derived coordinate that several members of a family have."""
+    placed = (point for point in points if point.has_position and axis.is_derived)
+    sentences = []
+    for tied in group_by(placed, lambda point: (point.family(axis.kind), make_value_key(point.value))).values():
+        labels = dict.fromkeys(getattr(point.facts, axis.kind) for point in tied)
+        if len(labels) > 1:
+            members = ", ".join(f"#{number} is {label}" for number, label in enumerate(labels, start=1))
+            sentences.append(f"At {axis.path}={format_value(tied[0].value)}, {members}.")
+    return sentences
 
 
 def describe_omitted_environments(cells: Sequence[CellInfo], rows: Rows, against: str) -> list[str]:
@@ -228,7 +290,7 @@ def describe_unknown_defaults(cells: Sequence[CellInfo], against: str) -> list[s
     """Return a line that names the cells whose run does not record their value of a parameter, if there are any."""
     if not any(cell.unknown for cell in cells):
         return []
-    axis = _resolve_coordinate(cells, against)
+    axis = resolve_coordinate(cells, against)
     if not (labels := list(dict.fromkeys(getattr(cell, axis.kind) for cell in cells if axis.name in cell.unknown))):
         return []
     return [
@@ -240,26 +302,33 @@ def describe_unknown_defaults(cells: Sequence[CellInfo], against: str) -> list[s
 
 def list_sweep_titles(cells: Sequence[CellInfo], against: str) -> list[str]:
     """Return the environments and headings of a `pivot` that are labels with a record."""
-    points = _build_points(cells, _resolve_coordinate(cells, against))
+    points = _build_points(cells, resolve_coordinate(cells, against))
     return [label for point in points for label in (point.panel, point.value) if has_parts(label)]
 
 
-def describe_titles(cells: Sequence[CellInfo], against: str) -> list[str]:
-    """Return a line with the values of titled baselines, and of titled points on a curve or panel of another name."""
-    axis = _resolve_coordinate(cells, against)
+def describe_titles(cells: Sequence[CellInfo], against: str, *, names_ties: bool = True) -> list[str]:
+    """Return a line with the values of titled baselines, and of titled points on a curve or panel of another name.
+
+    With ``names_ties``, the line also explains the numbered columns of a table.
+    """
+    axis = resolve_coordinate(cells, against)
     name = against.rpartition(".")[2]
+    all_points = _build_points(cells, axis)
     lines, points = [], []
-    for point in _build_points(cells, axis):
+    for point in all_points:
         for kind in KINDS:
             if not (title := point.facts.title_of(kind)):
                 continue
             if kind == axis.kind == "agent" and not point.is_swept:
                 lines += [f"{point.curve} has {setting}." for setting in _list_own_values(point.facts, axis.path)]
+            elif axis.is_derived and not point.has_position:
+                continue
             elif title != get_name(point.family(kind)) and not is_matrix(axis.read(point.facts)):
                 points.append((title, point.value))
     texts = format_sweep_values([value for _, value in points])  # together, so that different values stay distinct
     sentences = [f"{title} has {name}={text}." for (title, _), text in zip(points, texts, strict=True)]
     lines += sentences if len(set(sentences)) <= _MAX_TITLED_POINTS else []
+    lines += _describe_ties(all_points, axis) if names_ties else []
     return [" ".join(dict.fromkeys(lines))] if lines else []
 
 
@@ -291,12 +360,16 @@ def _is_swept(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
     return bool(_list_sweeps(cells, coordinate))
 
 
-def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
-    """Return the coordinate that a target names. A swept parameter of that name takes precedence over a size.
+def resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
+    """Return the coordinate that a target names. A parameter that varies takes precedence over all others.
 
     Raises:
         BadParameter: No coordinate matches the target.
     """
+    has_name = any(target in (name, name.rpartition(".")[2]) for name in varied(cells, nested=True))
+    if not has_name and (derived := find_derived(cells, target)):
+        return derived
+
     by_target = {}
     for kind in ("agent", "environment"):
         for cell in cells:
@@ -307,7 +380,7 @@ def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
         return _prefer_size(cells, by_target[target])
 
     swept = list_swept_coordinates(cells)
-    parameters = [axis for axis in swept if not axis.is_size]
+    parameters = [axis for axis in swept if not (axis.is_size or axis.is_own)]
     if target == "M" and not any(name.endswith(".M") for name in by_target) and name_kind(cells, "agent") == "agent":
         named = (axis for axis in parameters if axis.path.rpartition(".")[2] == N_BANDITS.path)
         return _prefer_size(cells, next(named, N_BANDITS))
@@ -327,6 +400,7 @@ def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
     elif size := find_size(target.removeprefix("environment.")):
         return size
     scattered = [axis for axis in list_coordinates(cells) if axis.path.rpartition(".")[2] == target]
+    scattered = [axis for axis in scattered if not axis.is_own]
     if len(scattered) == 1:  # no two cells differ in this parameter alone
         return _prefer_size(cells, scattered[0])
     for kind in KINDS:
@@ -335,8 +409,12 @@ def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
         if axes:
             return next((axis for axis in axes if _is_swept(cells, axis)), axes[0])
     remedy = ""
-    if any(axis.kind == "environment" and is_matrix(axis.read(cell)) for axis in parameters for cell in cells):
-        remedy = f" If a matrix is built from {target}, {SUBCLASS_REMEDY}."
+    if owned := [key for key in QUANTITIES if key.endswith(f".{target}")]:
+        remedy = (
+            f" No environment has the {' or '.join(key.partition('.')[0] for key in owned)} that {target} describes."
+        )
+    elif any(axis.kind == "environment" and is_matrix(axis.read(cell)) for axis in parameters for cell in cells):
+        remedy = f" If a matrix is built from {target}, add .with_coordinates({target}=...) to each environment."
     raise BadParameter(
         f"no {owners} of this run has the parameter '{target}'.{did_you_mean(target, [*names, *by_target])} "
         f"Those that vary: {', '.join(names) or 'none'}.{remedy}"
@@ -357,12 +435,17 @@ def _prefer_size(cells: Sequence[CellInfo], parameter: Coordinate) -> Coordinate
 def _list_sweeps(cells: Sequence[CellInfo], coordinate: Coordinate) -> list[tuple[str, list[CellInfo]]]:
     """Return the families that have several values of a coordinate, each after its label."""
     kind = coordinate.kind
-    return [
+    members = list(filter(coordinate.applies_to, cells))
+    by_name = group_by(members, lambda cell: cell.name_of(kind))
+    sweeps = [
         (label, family)
-        for group in group_by(filter(coordinate.applies_to, cells), lambda cell: cell.name_of(kind)).values()
+        for group in by_name.values()
         for label, family in label_families(group, coordinate, kind)
         if spans_values(family, coordinate)
     ]
+    if coordinate.is_derived and len(by_name) > 1 and not sweeps and spans_values(members, coordinate):
+        return [(", ".join(by_name), members)]  # each class has one value
+    return sweeps
 
 
 def _place_variants(cells: Sequence[CellInfo], coordinate: Coordinate, swept_keys: set[str]) -> dict[str, Any]:
@@ -421,6 +504,7 @@ def _build_points(cells: Sequence[CellInfo], coordinate: Coordinate) -> list[Poi
         labels |= {cell.key: label if counts[label] == 1 else add_tag(label, f" #{counts[label]}") for cell in family}
 
     positions = _place_variants(cells, coordinate, swept_keys)
+    titles = _name_matrices(cells, coordinate)
     points = []
     for cell in cells:
         is_swept = cell.key in positions
@@ -432,9 +516,26 @@ def _build_points(cells: Sequence[CellInfo], coordinate: Coordinate) -> list[Poi
             value = coordinate.read(cell) if coordinate.applies_to(cell) else None
             curve = label_without_horizon(cell) if coordinate.is_horizon else curve
             panel = labels.get(cell.key, panel)
-        value = value and cell.name_value(kind, coordinate.path, value)
+        if not coordinate.is_derived:
+            value = titles.get(cell.key) or (value and cell.name_value(kind, coordinate.path, value))
         points.append(Point(panel, curve, value, cell, is_swept=is_swept))
     return points if kind == "agent" else _join_tuned_agents(points, coordinate)
+
+
+def _name_matrices(cells: Sequence[CellInfo], coordinate: Coordinate) -> dict[str, str]:
+    """Return the title of each environment whose matrix or graph has that one title alone, by the key of a cell."""
+    if coordinate.kind != "environment" or not any(cell.title_of("environment") for cell in cells):
+        return {}
+    graphs = (cell for cell in cells if is_matrix(coordinate.read(cell)) and coordinate.path not in cell.graph_files)
+    groups = group_by(graphs, lambda cell: make_value_key(coordinate.read(cell))).values()
+    titles = [{str(cell.title_of("environment")) for cell in group} for group in groups]
+    counts = Counter(title for own in titles for title in own)
+    return {
+        cell.key: make_title(title)
+        for group, (title, *others) in zip(groups, titles, strict=True)
+        for cell in group
+        if title and not others and counts[title] == 1
+    }
 
 
 def _join_tuned_agents(points: Sequence[Point], coordinate: Coordinate) -> list[Point]:
@@ -468,6 +569,8 @@ def _explain_not_varied(cells: Sequence[CellInfo], target: str, coordinate: Coor
 
     if coordinate.is_horizon:
         remedy = "make a run for each --horizon, and load the runs together"
+    elif coordinate.is_derived:
+        remedy = f"run or select {coordinate.kind}s that differ in {coordinate.path}"
     elif coordinate.is_size:
         remedy = f"run or select environments that differ in {coordinate.path} alone"
     else:

@@ -1,12 +1,13 @@
 """The rule by which cells form a family along a coordinate. A family of agents is a curve; of environments, a panel.
 
 Cells of one registered name form a family if they share a title, and agree in every other setting. A setting that
-follows the coordinate, as in a joint sweep or after a tuning, splits no family: the label lists its values.
+follows the coordinate, as in a joint sweep or after a tuning, splits no family: the label lists its values. The
+settings from which a derived coordinate follows, such as the graph, go unsaid.
 """
 
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ....text.labels import (
@@ -24,6 +25,7 @@ from ....text.labels import (
 from ..cells import CellInfo, is_matrix
 from ..grouping import group_by
 from .coordinates import Coordinate, find_implied_digests, make_value_key, sort_values
+from .quantities import QUANTITIES
 
 _Split = dict[tuple[str, ...], list[CellInfo]]  # families, by the settings that tell them apart
 
@@ -39,7 +41,11 @@ def label_families(cells: Sequence[CellInfo], coordinate: Coordinate, kind: str)
     """Return the families of an "agent" or "environment" of one registered name, each after its label."""
     settings = _tabulate_settings(cells, coordinate, kind)
     titles = _find_titles(cells, coordinate, kind)
-    variants = [cell for cell in cells if cell.key not in titles and kind == coordinate.kind == "agent"]
+    if coordinate.is_derived and kind == coordinate.kind:
+        settings = _drop_sources(cells, settings, coordinate)
+        titles = titles if kind == "agent" else {}  # the titles of graphs name points
+    has_variants = kind == coordinate.kind == "agent" and not coordinate.is_own
+    variants = [cell for cell in cells if cell.key not in titles and has_variants]
     would_extend_title = variants and any(cell.title_of(kind) == titles.get(cell.key) for cell in cells)
     if not settings and len(set(titles.values())) < 2 and not would_extend_title:
         titles = {}  # such as a sweep in which one number has a name of its own
@@ -139,6 +145,32 @@ def _tabulate_settings(cells: Sequence[CellInfo], coordinate: Coordinate, kind: 
     return {path: values for path, values in table.items() if kind != "agent" or not _follows_class(path, table)}
 
 
+def _drop_sources(
+    cells: Sequence[CellInfo], settings: Mapping[str, dict[str, Any]], coordinate: Coordinate
+) -> dict[str, dict[str, Any]]:
+    """Return the settings without those from which a derived coordinate follows.
+
+    The parameters of a graph are known. Of other coordinates, a source is a setting whose change alone changes the
+    value. Finally, a setting is dropped if it would leave no curve, as the means do of graphs with different sizes.
+    """
+
+    def has_curve(paths: Iterable[str]) -> bool:
+        columns = [settings[path] for path in paths]
+        groups = group_by(cells, lambda cell: tuple(make_value_key(values.get(cell.key)) for values in columns))
+        return any(spans_values(group, coordinate) for group in groups.values())
+
+    known = QUANTITIES[coordinate.quantity].parameters if coordinate.quantity else ()
+    kept = [path for path in settings if path in _RUN_SETTINGS]
+    for path, values in settings.items():
+        name = path.rpartition(".")[2]
+        if path in kept or name in known or (not known and has_curve(settings.keys() - {path})):
+            continue
+        follows_graph = name.startswith("n_") or any(isinstance(value, list) for value in values.values())
+        if (known and not follows_graph) or has_curve([*kept, path]):
+            kept.append(path)
+    return {path: values for path, values in settings.items() if path in kept}
+
+
 def _follows_class(path: str, settings: Mapping[str, Mapping[str, Any]]) -> bool:
     """Return whether inner agents have several classes, and a setting, such as a default, has one value for each."""
     classes = settings.get(path.rpartition(".")[0], {})
@@ -148,7 +180,8 @@ def _follows_class(path: str, settings: Mapping[str, Mapping[str, Any]]) -> bool
 
 def _list_settings(cell: CellInfo, coordinate: Coordinate) -> dict[str, Any]:
     """Return every other setting that can distinguish cells of one registered name. A trial's last step is implied."""
-    settings = cell.settings_of(coordinate.kind, coordinate.path)
+    path = "" if coordinate.is_derived else coordinate.path
+    settings = cell.settings_of(coordinate.kind, path)
     if coordinate.is_horizon:  # each horizon is a run, and may have its own seed
         return settings
     if coordinate.is_size:
@@ -157,7 +190,7 @@ def _list_settings(cell: CellInfo, coordinate: Coordinate) -> dict[str, Any]:
     horizon = None if cell.is_trial else cell.horizon
     for name, value in (("seed", cell.seed), ("T", horizon)):
         settings[f"run_{name}" if name in settings else name] = value
-    settings.pop(coordinate.path, None)
+    settings.pop(path, None)
     return settings
 
 

@@ -26,8 +26,9 @@ from ....text.labels import (
 )
 from ..cells import CellInfo, combine_bound_statuses, group_by_environment, varied
 from ..grouping import group_by
-from .coordinates import find_implied_digests
-from .families import format_value
+from .coordinates import find_derived, find_implied_digests
+from .families import format_value, resolve_coordinate
+from .family_rule import spans_values
 
 INDEX_NAMES = ("draw", "seed", "instance")  # last words of parameters whose whole numbers select a random instance
 MIN_FAMILY_DRAWS = 5  # fewer tables than this fit on a screen
@@ -59,10 +60,14 @@ def average_instances(cells: Sequence[CellInfo], parameters: Sequence[str]) -> l
 
 
 def is_instance_axis(cells: Sequence[CellInfo], against: str | None) -> bool:
-    """Return whether a table or figure is against a parameter that "auto" would average over."""
+    """Return whether a table or figure is against a coordinate that "auto" would average over."""
     if against is None:
         return False
-    return any(_find_paths(family, against) for family in _detect_families(cells))
+    families = _detect_families(cells)
+    if any(_find_paths(family, against) for family in families):
+        return True
+    axis = resolve_coordinate(cells, against) if families and find_derived(cells, against) else None
+    return axis is not None and axis.is_derived and any(spans_values(family, axis) for family in families)
 
 
 def _find_paths(environments: Sequence[CellInfo], target: str) -> set[str]:

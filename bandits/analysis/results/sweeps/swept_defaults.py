@@ -64,7 +64,9 @@ def add_swept_defaults(
     completed = list(cells)
     kinds: tuple[Kind, ...] = ("agent", "environment")
     for kind in kinds:
-        identities = [(cell.run, cell.name_of(kind), by_key[cell.key][kind]) for cell in cells]
+        # Agents of separate groups may share a label.
+        labels = [(by_key[cell.key][kind], kind == "agent" and by_key[cell.key]["agent_parameters"]) for cell in cells]
+        identities = [(cell.run, cell.name_of(kind), label) for cell, label in zip(cells, labels, strict=True)]
         distinct = dict(zip(identities, cells, strict=True))
         declarations = [_read_declaration(cell, kind, by_key[cell.key]) for cell in distinct.values()]
         defaults = dict(zip(distinct, _find_swept_defaults(kind, declarations, records), strict=True))
