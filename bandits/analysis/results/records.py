@@ -117,7 +117,7 @@ class Records:
     @property
     def folder(self) -> RunFolder | None:
         """The run folder; None for a log in memory or of several runs."""
-        return self.folders[0] if len(self.folders) == 1 else None
+        return self.folders[0] if len(self.folders) == 1 and not self._reader.memory_runs else None
 
     @property
     def damaged(self) -> list[str]:

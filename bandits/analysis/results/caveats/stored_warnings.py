@@ -89,7 +89,11 @@ def _list_subjects(log: Records | TrialRecords) -> Iterator[_Subject]:
         texts = [text for run in records.values() for key in keys for text in run.warnings.get(key, ())]
         given = set().union(*misread.values()) if cell.pooled else misread.get(cell.run, set())
         texts += describe_misread_values(given, cell.agent_parameters, cell.environment_parameters)
-        n = sum(_count_finished(log.folders, key) for key in keys) if log.folders else cell.replications
+        n = cell.replications
+        if log.folders:
+            in_memory = [row for run in log._reader.memory_runs for row in run.rows]
+            sizes = {key: [row["replications"] for row in in_memory if row["cell"] == key] for key in keys}
+            n = sum(max([_count_finished(log.folders, key), *sizes[key]]) for key in keys)
         failure = next((causes[key] for key in keys if key in causes), "")
         setting = cell.environment, cell.horizon
         yield _Subject(cell.agent, cell.environment, setting, [*cell.warnings, *texts], n, cell.replications, failure)

@@ -9,10 +9,25 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pyarrow as pa
 
+from ..cells import CellInfo, Source
+
 if TYPE_CHECKING:
     import pandas as pd
 
 SLICE_ROWS = 2**14  # of a frame, and so the most copies of a label that the frames of a cell need
+
+
+def make_cell_frames(cell: CellInfo, source: Source, table: pa.Table) -> Iterator[pd.DataFrame]:
+    """Yield rows of one seed of a cell, with the labels, and with the columns that describe seeds and learners."""
+    for frame in slice_into_frames(table, cell=cell.key, environment=cell.environment, agent=cell.agent):
+        if cell.pooled:
+            frame = frame.assign(replication=frame["replication"] + source.offset, seed=source.seed)
+        if cell.assignment and "learner" in frame and "bandit" not in frame:
+            bandit = frame["learner"].map(dict(enumerate(cell.assignment)))
+            frame.insert(frame.columns.get_loc("learner") + 1, "bandit", bandit)
+        if "learner" in frame and (names := cell.environment_parameters.get("learner_names")):
+            frame["learner_name"] = frame["learner"].map(dict(enumerate(names)))
+        yield frame
 
 
 def slice_into_frames(table: pa.Table, **labels: str) -> Iterator[pd.DataFrame]:

@@ -6,7 +6,7 @@ Log rows are sorted by (replication, t), so the value at a round is found by cou
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 import pyarrow as pa
@@ -17,10 +17,20 @@ from ....simulation.cells.instances import BOUND_COLUMN
 from ....store.outline import Outline
 from ....store.parts import LATER_COLUMNS, Part, flatten_column
 from ....store.run_folder import RunFolder
+from ....store.run_record import RunRecord
 from ..cells import CellInfo, expand_instances
 from .derived import NORMALISED, Derivation, find_derivation
 
 MAX_CACHED = 2**26  # numbers in memory, 512 MB
+_COMPARED = ("replication", "reward")  # the columns by which two runs of one cell are compared
+
+
+class MemoryRun(NamedTuple):
+    """A run without a folder: the entries of run.json that a log reads, the rows of cells.parquet, and logs by key."""
+
+    record: RunRecord
+    rows: list[dict[str, Any]]
+    tables: Mapping[str, pa.Table]
 
 
 class Reader:
@@ -30,6 +40,7 @@ class Reader:
         folders: Run folders. A replication that several folders hold is read from the first.
         tables: Rows in memory, by cell key.
         skip_damaged: Skip damaged files, and list them in ``damaged``.
+        memory_runs: The runs from which ``tables`` come.
 
     Attributes:
         damaged: Damaged files skipped so far.
@@ -41,17 +52,36 @@ class Reader:
         folders: Sequence[RunFolder] = (),
         tables: Mapping[str, pa.Table] | None = None,
         skip_damaged: bool = False,
+        memory_runs: Sequence[MemoryRun] = (),
     ) -> None:
         self.folders = list(folders)
         self.skip_damaged = skip_damaged
         self.damaged: list[str] = []
         self.cells: Sequence[CellInfo] = ()
-        self._tables = tables or {}
+        self.memory_runs = list(memory_runs)
+        self._tables = dict(tables or {})
         self._checked_runs = set[tuple[str, str]]()
         self._has_column: dict[tuple[str, str], bool] = {}
         self._cache: dict[Any, tuple[IntArray, Any]] = {}
         self._cache_space = MAX_CACHED
         self._last_replications = np.zeros(0, dtype=np.int64)  # replications that entered the cache last
+
+    def add_memory_run(self, run: MemoryRun, cells: Sequence[CellInfo]) -> None:
+        """Add a run with its cells. Of two logs of one cell in memory, the longer one is read.
+
+        Raises:
+            RunFolderError: Another run has different results for the same replications.
+        """
+        self.memory_runs.append(run)
+        for cell in cells:
+            table = run.tables[cell.key]
+            for folder in self.folders:
+                for part in folder.unopened_parts(cell.key)[:1]:
+                    _check_rewards_agree(cell, self._read(folder, part, _COMPARED), table, folder.place, cell.run)
+            earlier = self._tables.get(cell.key)
+            _check_rewards_agree(cell, earlier, table, "an earlier log in memory", cell.run)
+            if earlier is None or table.num_rows > earlier.num_rows:
+                self._tables[cell.key] = table
 
     def tables(self, facts: CellInfo, columns: Sequence[str] | None = None) -> Iterator[tuple[IntArray, pa.Table]]:
         """Yield a cell's log in pieces: increasing replication numbers, (r,), and a table of their rows.
@@ -146,7 +176,7 @@ class Reader:
 
     def _read_schema(self, cell: CellInfo) -> pa.Schema | None:
         """Return the columns of a cell's first part, without reading any rows; None if no part can be opened."""
-        if (table := self._tables.get(cell.key)) is not None:
+        if (table := self._tables.get(cell.sources[0].cell)) is not None:
             return table.schema
         for folder in self.folders:
             if parts := folder.unopened_parts(cell.sources[0].cell):
@@ -245,16 +275,14 @@ class Reader:
         """
         missing_column_error = None
         has_rows = False
-        if (table := self._tables.get(cell.key)) is not None:
-            if missing := [name for name in columns or () if name not in table.column_names]:
-                raise NotLogged(f"the log has no column '{missing[0]}', it has {', '.join(table.column_names)}")
-            replications = np.unique(flatten_column(table["replication"])).astype(np.int64)
-            if columns is not None:
-                table = table.select(list(columns))
-            yield replications, table
-
         for source in cell.sources:
             read_spans: list[range] = []
+            if (table := self._tables.get(source.cell)) is not None:
+                replications = np.unique(flatten_column(table["replication"])).astype(np.int64)
+                yield replications + source.offset, select_columns(table, columns)
+                read_spans.append(range(int(replications.max(initial=-cell.block)) + cell.block))
+                has_rows = True
+
             for folder in self.folders:
                 earlier_spans = read_spans.copy()  # parts of one folder do not overlap
                 for part in folder.unopened_parts(source.cell):
@@ -299,16 +327,8 @@ class Reader:
         if first is folder or (cell, folder.place) in self._checked_runs:
             return
 
-        names = ["replication", "reward"]
-        tables = [self._read(run, run.unopened_parts(cell)[0], names) for run in (first, folder)]
-        first_numbers, first_rewards = _extract_rewards(tables[0])
-        numbers, rewards = _extract_rewards(tables[1])
-        if not np.allclose(first_rewards[np.isin(first_numbers, numbers)], rewards[np.isin(numbers, first_numbers)]):
-            raise RunFolderError(
-                f"{cell_info.agent} on {cell_info.environment} has different results in {first.place} and "
-                f"{folder.place} for the same replications: its code has changed between these runs. "
-                "Leave out one run, or this agent"
-            )
+        earlier, later = (self._read(run, run.unopened_parts(cell)[0], _COMPARED) for run in (first, folder))
+        _check_rewards_agree(cell_info, earlier, later, first.place, folder.place)
         self._checked_runs.add((cell, folder.place))
 
     def _read(self, folder: RunFolder, part: Part, columns: Sequence[str] | None) -> pa.Table | None:
@@ -320,6 +340,30 @@ class Reader:
             if (name := f"{folder.place}/{part.path}") not in self.damaged:
                 self.damaged.append(name)
             return None
+
+
+def select_columns(table: pa.Table, columns: Sequence[str] | None) -> pa.Table:
+    """Return some columns of a table in memory, or all for None.
+
+    Raises:
+        NotLogged: There is no such column.
+    """
+    if missing := [name for name in columns or () if name not in table.column_names]:
+        raise NotLogged(f"the log has no column '{missing[0]}', it has {', '.join(table.column_names)}")
+    return table if columns is None else table.select(list(columns))
+
+
+def _check_rewards_agree(
+    cell: CellInfo, first: pa.Table | None, second: pa.Table | None, first_run: str, second_run: str
+) -> None:
+    """Refuse two logs of a cell that differ in the rewards of the replications that both have."""
+    first_numbers, first_rewards = _extract_rewards(first)
+    numbers, rewards = _extract_rewards(second)
+    if not np.allclose(first_rewards[np.isin(first_numbers, numbers)], rewards[np.isin(numbers, first_numbers)]):
+        raise RunFolderError(
+            f"{cell.agent} on {cell.environment} has different results in {first_run} and {second_run} for the same "
+            "replications: its code has changed between these runs. Leave out one run, or this agent"
+        )
 
 
 def _extract_rewards(rows: pa.Table | None) -> tuple[IntArray, FloatArray]:

@@ -9,7 +9,7 @@ differ. Other cells with equal labels get a distinguishing suffix.
 import json
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import accumulate
 from typing import Any
@@ -18,6 +18,7 @@ import numpy as np
 
 from ....errors import RunFolderError
 from ....simulation.specs.releases import find_parent
+from ....simulation.specs.spec.keys import BINDING
 from ....store.migrations.releases import find_equivalent_release
 from ....store.migrations.versions import infer_versions
 from ....store.run_record import RecordLike, RunRecord, list_plugin_files
@@ -28,12 +29,15 @@ from ..sweeps.tuned_agents import label_tuned_agents
 from .horizons import format_horizon
 
 
-def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, RecordLike] | None = None) -> list[CellInfo]:
+def as_one_run(
+    cells: Iterable[CellInfo], runs: Mapping[str, RecordLike] | None = None, in_memory: Container[str] = ()
+) -> list[CellInfo]:
     """Combine the cells of several runs without duplicates, and give the cells distinct labels.
 
     Args:
         cells: Cells of all runs.
         runs: The contents of run.json, by run folder. If omitted, seeds are not pooled.
+        in_memory: The runs that have no folder, and so no record of the user's code.
     """
     records = {run: RunRecord.of(facts) for run, facts in (runs or {}).items()}
     setups = {run: _make_setup_key(record) for run, record in records.items() if not record.is_archive}
@@ -41,9 +45,11 @@ def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, RecordLike] | None 
     def setup(cell: CellInfo) -> str:
         """Return a key that is equal for cells whose seeds may be pooled.
 
-        Replays of a click log are never pooled: each seed has its own halves, and more replays add no data.
+        Replays of a click log are never pooled: each seed has its own halves, and more replays add no data. Nor
+        is the user's code in memory, which may have been edited between two calls.
         """
-        if cell.regret_unknown:
+        has_own_code = BINDING in {*cell.agent_versions, *cell.environment_versions}
+        if cell.regret_unknown or (has_own_code and cell.run in in_memory):
             return cell.key
         return setups.get(cell.run, cell.run) + cell.key.partition(" ")[2]  # the tag of a cell that was set apart
 

@@ -409,10 +409,10 @@ def resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
         if axes:
             return next((axis for axis in axes if _is_swept(cells, axis)), axes[0])
     remedy = ""
-    if owned := [key for key in QUANTITIES if key.endswith(f".{target}")]:
-        remedy = (
-            f" No environment has the {' or '.join(key.partition('.')[0] for key in owned)} that {target} describes."
-        )
+    if subjects := [key.partition(".")[0] for key in QUANTITIES if key.endswith(f".{target}")]:
+        remedy = f" No environment has the {' or '.join(subjects)} that {target} describes."
+    elif target in QUANTITIES:
+        remedy = " No environment has that quantity."
     elif any(axis.kind == "environment" and is_matrix(axis.read(cell)) for axis in parameters for cell in cells):
         remedy = f" If a matrix is built from {target}, add .with_coordinates({target}=...) to each environment."
     raise BadParameter(

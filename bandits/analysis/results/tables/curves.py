@@ -57,7 +57,8 @@ def curves(
     notes = describe_partial_means(log, column if against else "", at) + describe_mixed_code(log)
     points = {}
     if against is None:
-        index = pd.Index(np.unique(np.concatenate([cell.checkpoints for cell in log.cells])), name="t")
+        values = np.unique(np.concatenate([cell.checkpoints for cell in log.cells])).tolist()
+        index = pd.Index(values, name="t")
         for cell in log.cells:
             heights = _read_band(log, cell, column, band)
             points[cell.get_label("environment"), cell.agent] = dict(zip(cell.checkpoints, heights, strict=True))
@@ -72,7 +73,7 @@ def curves(
         add_doubt(note)
 
     missing = np.full(len(_SUFFIXES), np.nan)
-    table = np.hstack([[curve.get(x, missing) for x in index] for curve in points.values()])
+    table = np.hstack([[curve.get(x, missing) for x in values] for curve in points.values()])
     return pd.DataFrame(table, index, _name_columns(list(points), index.name)).reset_index()
 
 
