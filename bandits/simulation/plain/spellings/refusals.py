@@ -81,11 +81,6 @@ def explain_constructor_error(
         refuse_unfit(reading, reading.make, problem, given, faults)
 
     names = reading.constructor.call.names
-    if "rng" in names and isinstance(error, TypeError | ValueError) and "seed" in str(error):  # as from Random(rng)
-        raise BadParameter(
-            f"{faults[0]}. '{names['rng']}' gets a NumPy generator: for a number, name it seed"
-        ) from error
-
     filled = names.values()
     inherited = [p.name for p in list_parameters(reading.make) if isinstance(p, Forwarded) and p.name in filled]
     if inherited and isinstance(error, TypeError):
@@ -93,6 +88,11 @@ def explain_constructor_error(
             f"{faults[0]}. The engine passes {join_names(inherited, 'and')} through **kwargs. If {name_class(reading)} "
             "sets such an argument of its parent itself, name the other arguments in place of **kwargs"
         ) from error
+
+    # As from random.Random(rng), RandomState(rng), or scikit-learn's check of a random state
+    if "rng" in names and (isinstance(error, TypeError) or (isinstance(error, ValueError) and "seed" in str(error))):
+        remedy = f"'{names['rng']}' gets a NumPy generator: for a number, name it seed"
+        raise BadParameter(f"{faults[0]}. {remedy}") from error
 
 
 @contextmanager
