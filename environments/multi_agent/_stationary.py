@@ -65,6 +65,18 @@ class StationaryBandits(Bandits):
         pay_learners(self._instance, learners, self._outcome.noise, np.maximum(arm, 0), reward, np.empty(arm.shape))
         return reward
 
+    def draw_noise(self, t: int) -> FloatArray:
+        """Return the noise that `step` gives the learners in round t, (N, B)."""
+        noise = np.empty_like(self._outcome.noise)
+        draw_noise(self._key, t, self._sd is not None, noise)
+        return noise
+
+    def pay(self, noise: FloatArray, arm: IntArray) -> FloatArray:
+        """Return the rewards of all learners for this noise and these arms, all (N, B)."""
+        reward = np.empty(arm.shape)
+        pay_learners(self._instance, self._all_learners, noise, arm, reward, np.empty(arm.shape))
+        return reward
+
     def get_means(self, t: int) -> FloatArray:
         return self._means[self.bandit]
 

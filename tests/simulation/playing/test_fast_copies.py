@@ -9,7 +9,9 @@ from bandits import Feedback, Problem, Streams, agent, environment, index_policy
 from bandits.agents.contextual._regression import ridge
 from bandits.agents.contextual.linucb import LinUCB
 from bandits.agents.stochastic.ucb1 import UCB1
+from bandits.errors import PlayError
 from bandits.fast_paths import allow_fast_paths
+from bandits.registry import entries
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.wrappers.arriving_copies import _Copy
@@ -103,7 +105,33 @@ def test_formula_has_the_round_and_horizon_of_its_learner(compare_paths):
 
 
 def test_random_ties_leave_only_the_first_plays_to_python(compare_paths):
-    assert 0 < compare_paths(make_team(), agent("ucb1", tie="random")) < 0.2
+    assert 0 < compare_paths(make_team(COINS, ARRIVING), agent("ucb1", tie="random")) < 0.2
+
+
+@pytest.mark.parametrize("options", [ACTIVE, {"activity": 0.4}, {"activity": [0.0, 1.0, 0.1], "joins": [1, 200, 1]}])
+def test_inactive_copies_of_any_agent_play_ahead_as_one_batch(options, compare_paths):
+    drawn = environment("gaussian", prior="normal", n_arms=3)
+    assert compare_paths(make_team(COINS, options), agent("epsilon_greedy")) == 0
+    assert compare_paths(make_team(COINS, options | {"own_share": 0.5}), agent("ucb1_numpy")) == 0
+    assert compare_paths(make_team(drawn, options | {"assignment": [1, 0, 1]}), agent("ucb1", tie="random")) == 0
+
+
+def test_copies_play_ahead_only_if_they_have_one_horizon_and_true_rewards(compare_paths):
+    formula = agent(index_policy(own_ucb))
+    assert compare_paths(make_team(COINS, {"activity": 0.4}), formula) == 0
+    assert compare_paths(make_team(COINS, ACTIVE), formula) > 0
+    assert compare_paths(make_team(COINS, ACTIVE | {"malicious": [1]}), agent("ucb1_numpy")) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [entry.name for entry in entries("agent") if entry.folder == "stochastic"])
+def test_every_stochastic_agent_has_its_bits_when_it_plays_ahead(name, compare_paths):
+    try:
+        share = compare_paths(make_team(COINS, {"activity": 0.3}), agent(name, **{"always": {"arm": 1}}.get(name, {})))
+    except PlayError as refusal:
+        assert "at construction" in str(refusal)
+    else:
+        assert share == 0
 
 
 def test_overridden_methods_play_in_python(compare_paths, monkeypatch):
