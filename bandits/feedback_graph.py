@@ -163,6 +163,11 @@ class FeedbackGraph:
         """Return the positions of an arm's edges in ``seen`` and ``sd``."""
         return slice(self.start[arm], self.start[arm + 1])
 
+    def reveal(self, arm: int, values: FloatArray) -> dict[int, float]:
+        """Return the entries of some values (K,) that an arm reveals, by arm."""
+        seen = self.seen[self.edges_of(arm)]
+        return dict(zip(seen.tolist(), values[seen].tolist(), strict=True))
+
     def probabilities(self, edge_probability: float | Edges) -> FloatArray:
         """Return the probability that each edge fires, (E,): 1 for self-loops, and ``edge_probability`` otherwise.
 

@@ -5,16 +5,20 @@ A process has one set of global generators. So a lock lets one thread at a time 
 
 import sys
 import threading
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack
+from dataclasses import dataclass
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.random.mtrand import get_bit_generator, set_bit_generator
 
-from .python_generator import State, make_state, read_state, write_state
+from .python_generator import State, exchange_state, make_state, read_state, write_state
 
 GENERATORS_LOCK = threading.RLock()
+
+_do_nothing = tuple  # the fastest call without an effect
 
 
 def torch_generator() -> Any:
@@ -22,7 +26,8 @@ def torch_generator() -> Any:
     return getattr(sys.modules.get("torch"), "default_generator", None)
 
 
-class _CallerState(NamedTuple):
+@dataclass(slots=True)
+class _CallerState:
     """The global generators as the caller has left them."""
 
     numpy: np.random.BitGenerator
@@ -83,6 +88,10 @@ class GlobalGenerators:
         if self.torch is not None:
             self.torch = torch_generator().get_state()
 
+    def drop_spare_normal(self) -> None:
+        """Make ``np.random`` forget the second of two normal numbers, as a switch to these generators does."""
+        set_bit_generator(self.numpy)
+
     def __enter__(self) -> None:
         with ExitStack() as stack:
             stack.enter_context(GENERATORS_LOCK)
@@ -115,6 +124,10 @@ class GeneratorSwitch:
         for generators, seed in zip(self._generators, seeds, strict=False):
             generators.seed(seed)
 
+    def list_generators(self, size: int) -> Sequence[GlobalGenerators | None]:
+        """Return the generators of each of so many lanes; None where there are none."""
+        return self._generators or [None] * size
+
     def collect[T](self, lanes: Iterable[int], calls: Iterator[T]) -> list[T]:
         """Take one result from a lazy iterator for each lane, while the lane's generators are in force.
 
@@ -137,3 +150,70 @@ class GeneratorSwitch:
                 _install_generators(caller_state)
                 raise
         return results
+
+
+class Turns(NamedTuple):
+    """The functions to call between two methods of a replication. Each also drops NumPy's spare normal number."""
+
+    agent_again: Callable[[], object]
+    to_environment: Callable[[], object]
+    to_agent: Callable[[], object]
+
+
+class GeneratorTurns:
+    """Lets the agent and the environment of one replication take turns with the global generators, in a block.
+
+    An object without generators of its own runs under those of the caller, as it does under `GeneratorSwitch`. So if
+    that object calls ``np.random.seed``, the numbers of the other object stay the same.
+
+    Args:
+        generators: All generators that may get a turn; None stands for those of the caller.
+    """
+
+    def __init__(self, generators: Sequence[GlobalGenerators | None]) -> None:
+        self._is_needed = any(generators)
+        self._has_torch = any(each is not None and each.torch is not None for each in generators)
+
+    def __enter__(self) -> GeneratorTurns:
+        with ExitStack() as stack:
+            if self._is_needed:
+                stack.enter_context(GENERATORS_LOCK)
+                self._caller = _CallerState.read(self._has_torch)
+                self._present: _CallerState | GlobalGenerators = self._caller
+                stack.callback(_install_generators, self._caller)
+            self._undo = stack.pop_all()
+        return self
+
+    def __exit__(self, error_class: object, *exception: object) -> None:
+        with self._undo:
+            if error_class is None:  # after Ctrl-C, a switch may be half done
+                self.switch_to(None)
+
+    def switch_to(self, generators: GlobalGenerators | None) -> None:
+        """Put these generators in force."""
+        if self._is_needed and (generators or self._caller) is not self._present:
+            self._bind_switch(generators or self._caller)()
+
+    def bind_turns(self, agent: GlobalGenerators | None, environment: GlobalGenerators | None) -> Turns:
+        """Put the agent's generators in force, and return the functions that switch between the two."""
+        self.switch_to(agent)
+        restart = _do_nothing if agent is None else partial(set_bit_generator, agent.numpy)
+        if agent is environment:
+            return Turns(restart, _do_nothing, restart)
+        return Turns(restart, self._bind_switch(environment or self._caller), self._bind_switch(agent or self._caller))
+
+    def _bind_switch(self, generators: _CallerState | GlobalGenerators) -> Callable[[], None]:
+        """Return a function that puts generators in force, in place of others."""
+
+        def switch() -> None:
+            present = self._present
+            self._present = generators
+            set_bit_generator(generators.numpy)
+            present.python = exchange_state(generators.python)
+            if self._has_torch:
+                if present.torch is not None:
+                    present.torch = torch_generator().get_state()
+                if generators.torch is not None:
+                    torch_generator().set_state(generators.torch)
+
+        return switch

@@ -57,3 +57,14 @@ def write_state(state: State) -> None:
         random.setstate(state)
     else:
         _memory[:], _generator.gauss_next = state
+
+
+def exchange_state(state: State) -> State:
+    """Set the global generator to a state, and return the state that it had. One call is faster than two."""
+    if _memory is None:
+        previous = read_state()
+        write_state(state)
+    else:
+        previous = _memory.tobytes(), _generator.gauss_next
+        _memory[:], _generator.gauss_next = state
+    return previous

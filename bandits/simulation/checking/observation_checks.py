@@ -16,7 +16,7 @@ from .problem_shapes import check_shape
 
 Step = Callable[[int, IntArray], Feedback]
 
-_THOROUGH_ROUNDS = 64  # later rounds are checked only for shapes and NaN, which costs little
+THOROUGH_ROUNDS = 64  # later rounds are checked only for shapes and NaN, which costs little
 _TOLERANCE = 1e-9
 _ADJACENCY_ADVICE = (
     "a noise level of 0 means an exact observation, and np.inf means none. Pass np.where(adjacency, sd, np.inf), or, "
@@ -88,9 +88,9 @@ class ValidatedStep:
                 check_shape(f"lists.{name}", getattr(feedback.lists, name), [(depth, *lanes)])
             if action.ndim > 1:
                 return feedback
-            if t <= _THOROUGH_ROUNDS:
+            if t <= THOROUGH_ROUNDS:
                 self._check_edges(t, action, feedback.lists)
-            if t <= _THOROUGH_ROUNDS or not np.isfinite(feedback.lists.values).all():
+            if t <= THOROUGH_ROUNDS or not np.isfinite(feedback.lists.values).all():
                 self._check_values(action, feedback.lists)
             return feedback
         if action.ndim == 1:
@@ -115,7 +115,7 @@ class ValidatedStep:
         values = table.astype(np.float64, copy=False)
         finite = np.isfinite(values)
         is_finite = bool(finite.all())
-        if self._problem.why_graph_is_uncertain is None and (t <= _THOROUGH_ROUNDS or not is_finite):
+        if self._problem.why_graph_is_uncertain is None and (t <= THOROUGH_ROUNDS or not is_finite):
             self._check_values(action, Revealed.of_table(self._graph, action, values))
         if is_finite and values is table:
             return feedback
@@ -144,10 +144,7 @@ class ValidatedStep:
 
         if (is_wrong := is_listed & ~np.isfinite(values)).any():
             n, b = np.argwhere(is_wrong)[0]
-            raise PlayError(
-                f"the environment's observation of arm {revealed.arms[n, b]} is {values[n, b]:g}, expected a number: "
-                f"observation_sd says that arm {action[b]} reveals it"
-            )
+            refuse_observation(action[b], revealed.arms[n, b], values[n, b])
 
         if self._problem.reward_range is not None:
             low, high = self._problem.reward_range
@@ -162,3 +159,11 @@ class ValidatedStep:
         if self._warns and (is_listed & is_wrong).any():
             self._warns = False
             add_doubt(message)
+
+
+def refuse_observation(played: int, seen: int, value: float) -> None:
+    """Raise the `PlayError` for an observation that is NaN or infinite."""
+    raise PlayError(
+        f"the environment's observation of arm {seen} is {value:g}, expected a number: observation_sd says that arm "
+        f"{played} reveals it"
+    )

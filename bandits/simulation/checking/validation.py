@@ -59,9 +59,15 @@ class RoundValidator:
                 raise PlayError(
                     f"the environment's context must be {dtype} of shape {shape}, got {_describe_type(context)}"
                 )
-            if last and not np.isfinite(context["value"] if dtype.names else context).all():
-                raise PlayError("the environment's context holds a number that is NaN or infinite")
+            if last:
+                self.check_context_values(context["value"] if dtype.names else context)
         return context
+
+    @staticmethod
+    def check_context_values(values: Any) -> None:
+        """Refuse a context with a number that is not finite."""
+        if not np.isfinite(values).all():
+            raise PlayError("the environment's context holds a number that is NaN or infinite")
 
     def action(self, action: Any) -> IntArray:
         """Check that an action has the right shape and arms in 0..K-1, and return it as int64."""

@@ -21,6 +21,7 @@ from .checked_record import CheckedRecord
 from .compiled_loop import CompiledLoop
 from .guards import Guards, Observe, check_contexts, guard_round
 from .loop import play
+from .stretches import Stretches
 from .unbatched import REMEDY, has_scalar_reward, takes_array_for_number
 
 
@@ -52,6 +53,7 @@ class Batch:
         self,
         *,
         compiled: bool = False,
+        in_stretches: bool = False,
         at_checkpoint: Callable[[int], object] = lambda t: None,
         stops: Iterable[int] | None = None,
     ) -> dict[str, Any]:
@@ -59,8 +61,9 @@ class Batch:
 
         Args:
             compiled: Compile the whole loop if agent and environment have kernels. Never changes a result.
+            in_stretches: Let a plain agent play in `Stretches` where it can. Never changes a result either.
             at_checkpoint: Called with the round at each checkpoint.
-            stops: If given, a compiled loop has to call ``at_checkpoint`` only at these checkpoints, which is faster.
+            stops: If given, only these checkpoints need a call of ``at_checkpoint`` right after their round.
 
         Returns:
             The arrays of `Record.log`.
@@ -80,6 +83,8 @@ class Batch:
             observe = check_contexts(observe, validator, checked_record)
         act, step, update = guard_round(agent.act, agent.update, environment, validator, size, self.guards)
         play_compiled = self._compile_rounds(record, validator, stops) if compiled else None
+        if in_stretches and play_compiled is None and answers is None:
+            play_compiled = self._stretch_rounds(record, validator, stops)
 
         with _begin_opening(), self._explain_errors(record, checked_record):
             play(observe, act, step, update, checked_record, play_compiled)
@@ -111,7 +116,7 @@ class Batch:
         compiled_loop = CompiledLoop.of(self.environment, self.agent, self.size, record, validator, checkpoints)
         if compiled_loop is None:
             return None
-        ends = checkpoints if stops is None or not record.is_capturable else (*stops, checkpoints[-1])
+        ends = self._list_ends(record, stops)
 
         def play_compiled(t: int) -> int:
             self.t = compiled_loop.play(t, ends[bisect_right(ends, t)])
@@ -119,6 +124,27 @@ class Batch:
             return self.t
 
         return play_compiled
+
+    def _stretch_rounds(
+        self, record: Record, validator: RoundValidator, stops: Iterable[int] | None
+    ) -> Callable[[int], int] | None:
+        """Return a function that plays from a round to the next checkpoint in stretches; None if lockstep is needed."""
+        stretches = Stretches.of(self.environment, self.agent, self.size, record, validator, self.checkpoints)
+        if stretches is None:
+            return None
+        ends = sorted({*self._list_ends(record, stops), self.guards.opening})
+
+        def play_stretches(t: int) -> int:
+            self.t = t + 1  # the round of an error
+            set_opening(t < self.guards.opening)
+            self.t = stretches.play(t, ends)
+            return self.t
+
+        return play_stretches
+
+    def _list_ends(self, record: Record, stops: Iterable[int] | None) -> Sequence[int]:
+        """Return the rounds after which agent and environment must not play on before the checkpoint is written."""
+        return self.checkpoints if stops is None or not record.is_capturable else (*stops, self.checkpoints[-1])
 
     @contextmanager
     def _explain_errors(self, record: Record, checked_record: CheckedRecord) -> Iterator[None]:
