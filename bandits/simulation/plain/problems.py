@@ -34,7 +34,7 @@ def read_problem(instance: Any, has_learners: bool) -> Problem:
         interval = getattr(instance, "reward_range", None)
         if not isinstance(n_arms, int | np.integer) or n_arms < 1:
             message = f"needs an attribute n_arms of at least 1, or problem = Problem(...), got {n_arms=}"
-            raise MissingMember(message, member="n_arms") if n_arms is None else ValueError(message)
+            raise MissingMember(message) if n_arms is None else ValueError(message)
         if interval is not None:
             if to_numbers(interval, (2,)) is None or not interval[0] < interval[1]:
                 raise ValueError(f"reward_range must be (low, high), got {shorten_text(repr(interval), 60)}")

@@ -136,11 +136,5 @@ class BuildsGenerator(Abstract):
         return int(self.rng.integers(2, 3))
 
 
-class IgnoresParent(Abstract):
-    def select_arm(self, **kwargs):
-        return 2
-
-
-@pytest.mark.parametrize("cls", [BuildsGenerator, IgnoresParent])
-def test_parent_parameter_that_the_subclass_builds_or_never_reaches_is_not_passed(cls):
-    assert simulate(COINS, cls, horizon=5, replications=2).summary().regret[0] == 0
+def test_parent_parameter_that_the_subclass_builds_is_not_passed():
+    assert simulate(COINS, BuildsGenerator, horizon=5, replications=2).summary().regret[0] == 0

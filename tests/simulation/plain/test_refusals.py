@@ -91,7 +91,7 @@ def test_refusal_has_all_faults_the_signatures_and_the_conventions():
     assert "_rate" not in refusal
 
 
-@pytest.mark.parametrize("given", [{}])
+@pytest.mark.parametrize("given", [{}, {"k": 4}])
 def test_wrapper_of_an_environment_plays(given):
     class Slots:
         def __init__(self, k):
