@@ -20,7 +20,6 @@ from .cells.regret_check import why_not_regret
 from .checking.declarations import list_ignored_abilities, list_ignored_traits
 from .checking.footprint import check_memory
 from .checking.overrides import check_hook_names, check_overrides
-from .plain.review import describe_edits
 from .playing.pairing import find_chooser
 from .playing.unbatched import build_batched_environment
 from .playing.warm_start.history import shorten_histories
@@ -139,8 +138,7 @@ class Plan:
 def _check_regret(spec: Spec, seed: int, horizon: int) -> None:
     """Refuse a plain environment whose ``step`` returns something else in the place of the regret."""
     if reason := why_not_regret(spec, seed, horizon):
-        edits = describe_edits(spec.entries[0].target.binding, spec.given, fault=reason)
-        raise BadParameter(f"environment {spec.label}: {edits}")
+        raise BadParameter(f"environment {spec.label}: {reason}")
 
 
 def _try_logged_rounds(player: Agent) -> None:
