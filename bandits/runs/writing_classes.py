@@ -99,10 +99,11 @@ class StoredRunPlanner:
             return plan
 
         omitted = {cell.key for cell in self.unchecked_pairs}
-        return ExperimentPlan(
-            [cell for cell in plan.cells if cell.key not in omitted],
-            [*plan.left_out, *(by_labels[_get_labels(cell)] for cell in self.unchecked_pairs)],
-            plan.table.filter(pa.array([cell.key not in omitted for cell in plan.cells])),
+        return replace(
+            plan,
+            cells=[cell for cell in plan.cells if cell.key not in omitted],
+            left_out=[*plan.left_out, *(by_labels[_get_labels(cell)] for cell in self.unchecked_pairs)],
+            table=plan.table.filter(pa.array([cell.key not in omitted for cell in plan.cells])),
         )
 
     def complete(
@@ -139,13 +140,14 @@ def read_stored_rows(plan: ExperimentPlan, origins: Mapping[str, RunFolder]) -> 
 
 
 def fill_rows(plan: ExperimentPlan, stored_rows: Mapping[str, Mapping[str, Any]]) -> ExperimentPlan:
-    """Return a plan whose empty columns are filled from stored rows, which are given by declaration key."""
+    """Return a plan whose unknown columns are filled from stored rows, which are given by declaration key."""
     if not stored_rows:
         return plan
     rows = []
     for row in list_rows(plan.table):
-        stored = stored_rows.get(row["declaration_key"], {})
-        rows.append({name: stored.get(name) if value is None else value for name, value in row.items()})
+        key = row["declaration_key"]
+        stored = stored_rows.get(key, {})
+        rows.append(row | {name: stored.get(name) for name in plan.unknown_columns.get(key, ())})
     return replace(plan, table=pa.Table.from_pylist(rows, plan.table.schema))
 
 
@@ -162,13 +164,15 @@ def _read_class_outputs(folder: RunFolder) -> dict[Name, str | None]:
     not taken for the writer, if that leaves any class.
     """
     classes_by_cell = defaultdict[str, set[Name]](set)
-    for entry in folder.read_record().user_code:
+    record = folder.read_record()
+    logged = folder.logged_cells()
+    for entry in record.user_code:
         if entry["kind"] != "recipe":  # every trial lists all recipes, although no check of a trial trains
-            for key in entry["cells"]:
+            for key in logged if record.is_search else entry["cells"]:  # a search adds cells as it goes
                 classes_by_cell[key].add((entry["kind"], entry["name"]))
 
     cell_outputs = {}
-    for key in sorted(classes_by_cell.keys() & folder.logged_cells()):
+    for key in sorted(classes_by_cell.keys() & logged):
         if parts := folder.listed(key):
             files = (folder.read_part_metadata(part).get("output") for part in parts)
             cell_outputs[key] = next(filter(None, files), None)

@@ -152,6 +152,7 @@ def test_finished_study_leaves_the_users_folder_byte_for_byte(bandits, finished)
 
 def test_update_constructs_only_the_new_cells_and_describes_them_as_a_new_run_does(bandits, finished):
     edit_study('[environment("shop"), ', '[environment("shop"), environment("shop", gap=2.0), ')
+    edit_study('"bernoulli", means=[0, 1])', '"bernoulli", means=[0, 1]).named("coins")')
     Path("built.log").unlink()
     plays = read_user_folder()["plays-1.0.csv"]
 
