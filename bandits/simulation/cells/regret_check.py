@@ -2,7 +2,7 @@
 
 Two copies of some replications play random arms. The first copy shows which arms have large values, and the second copy
 shows what these arms pay. The arms of the copies are independent, so a standard score measures the evidence, also where
-the means change over time.
+the means change over time. With contexts, the arms of the two copies are compared in the rounds with the same context.
 """
 
 import ast
@@ -26,6 +26,7 @@ _SIZES = ((4, 64), (32, 1000))  # lanes and rounds: the small sample clears most
 _MAX_SECONDS = 1.0  # of each copy: a slow environment gives less evidence
 _OVERWHELMING = 6.0  # a standard score that chance reaches once in a billion checks
 _CLEAR = 3.0  # a standard score that suffices to accept an environment
+_MIN_PAIRS = 20  # of different arms on the same context
 _CHECKED_INSTANCES = 3  # of a class get the large sample: a sweep may have thousands
 _REMEDY = (
     "Return the regret there, which is the best mean minus the played arm's mean, or return only the reward. If the "
@@ -36,11 +37,12 @@ _passed: defaultdict[object, set[str]] = defaultdict(set)  # the instances that 
 
 
 class _Sample(NamedTuple):
-    """Some rounds of a batch, each array (T, B)."""
+    """Some rounds of a batch, each array (T, B). A context is given by the sum of its entries, and is else NaN."""
 
     arms: IntArray
     rewards: FloatArray
     values: FloatArray
+    contexts: FloatArray
 
 
 def why_not_regret(spec: Spec, seed: int, horizon: int) -> str | None:
@@ -66,7 +68,8 @@ def _find_fault(build: Callable[[int], PlainEnvironment], horizon: int, sizes: S
     for lanes, rounds in sizes:
         start = time.monotonic()
         environment = build(lanes)
-        if not environment.has_undeclared_regret:
+        # A `Feedback` says that the regret is meant. Several learners have no reward of an arm.
+        if environment._returns_feedback or environment.regret_unknown or environment.problem.n_learners:
             return None
         if _names_reward_second(environment.binding.make):
             return "it is named reward, and the reward must come first"
@@ -75,7 +78,13 @@ def _find_fault(build: Callable[[int], PlainEnvironment], horizon: int, sizes: S
         first = _Sample._make(array[: len(second.arms)] for array in first)
 
         n_arms = environment.problem.n_arms
-        if np.array_equal(first.values, second.values):
+        is_pair = (first.contexts == second.contexts) & (first.arms != second.arms)
+        if is_pair.sum() >= _MIN_PAIRS:
+            values, rewards = (first.values - second.values)[is_pair], (first.rewards - second.rewards)[is_pair]
+            if _standardise(values * rewards) < -_CLEAR:
+                return None
+            fault = _describe_pairs(values, rewards)
+        elif np.array_equal(first.values, second.values):
             fault = _describe_equal_values(first, second, n_arms)
         elif _score(_average_by_arm(first.values, first.arms, n_arms), second) < -_CLEAR:
             return None
@@ -97,19 +106,32 @@ def _names_reward_second(make: object) -> bool:
 
 def _play_random_arms(environment: PlainEnvironment, lanes: int, horizon: int, rounds: int, seed: int) -> _Sample:
     shape = (min(rounds, horizon, environment.most_rounds or horizon), lanes)
-    arms = np.random.default_rng(seed).integers(environment.problem.n_arms, size=shape)
+    problem = environment.problem
+    rng = np.random.default_rng(seed)
+    arms = rng.integers(problem.n_arms, size=shape)
     environment.begin(horizon)
 
     deadline = time.monotonic() + _MAX_SECONDS
     results = []
     for t, arm in enumerate(arms, start=1):
-        environment.observe(t)
+        context = environment.observe(t)
+        if problem.absent is not None:
+            arm[:] = np.where(problem.absent(t), -1.0, rng.random((problem.n_arms, lanes))).argmax(axis=0)
         feedback = environment.step(t, arm)
-        results.append((feedback.reward, feedback.regret))
+        context_sum = np.full(lanes, np.nan) if context is None else context.reshape(-1, lanes).sum(axis=0)
+        results.append((feedback.reward, feedback.regret, context_sum))
         if time.monotonic() > deadline:
             break
-    rewards, values = np.stack(results, axis=1)
-    return _Sample(arms[: len(results)], rewards, values)
+    return _Sample(arms[: len(results)], *np.stack(results, axis=1))
+
+
+def _describe_pairs(values: FloatArray, rewards: FloatArray) -> str | None:
+    """Describe a fault in the differences between two arms on the same context."""
+    if not values.any() and np.count_nonzero(rewards) >= _MIN_PAIRS:
+        return "it is equal on all arms, whose rewards differ on the same context"
+    if _standardise(values * rewards) > _OVERWHELMING:
+        return "it is larger on the arms that pay more"
+    return None
 
 
 def _describe_equal_values(first: _Sample, second: _Sample, n_arms: int) -> str | None:
@@ -148,5 +170,9 @@ def _score(weights: FloatArray, sample: _Sample) -> float:
         mean = np.where(is_used, values, 0.0).sum(axis=0) / is_used.sum(axis=0)
         return np.where(is_used & ~np.isclose(values, mean, rtol=1e-9, atol=0.0), values - mean, 0.0)
 
-    products = centre(played) * centre(sample.rewards)
+    return _standardise(centre(played) * centre(sample.rewards))
+
+
+def _standardise(products: FloatArray) -> float:
+    """Return the standard score of a sum whose terms have the mean 0 by chance."""
     return float(np.nan_to_num(products.sum() / np.sqrt((products**2).sum())))

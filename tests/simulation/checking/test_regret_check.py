@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from bandits import Experiment, Feedback, Problem, environment
+from bandits import Context, Experiment, Feedback, Problem, environment
 from bandits.errors import BadParameter
 
 MEANS = np.array([0.3, 0.9, 0.5, 0.1])
@@ -31,6 +31,36 @@ def make_slots(second, means=MEANS, wrap=lambda *pair: pair, **attributes):
     return type("Slots", (Slots,), attributes)
 
 
+def make_kiosk(second, wrap=lambda *pair: pair):
+    """Return a contextual class, all of whose arms have the mean 0, with ``second(expected, arm, paid)``."""
+
+    class Kiosk:
+        problem = Problem(n_arms=4, context=Context(n_features=3, per_arm=False))
+
+        def __init__(self, rng):
+            self.rng, self.weights = rng, rng.normal(size=(4, 3))
+
+        def observe(self):
+            self.day = self.rng.normal(size=3)
+            return self.day
+
+        def step(self, arm):
+            expected = self.weights @ self.day
+            paid = expected[arm] + self.rng.normal()
+            return wrap(paid, second(expected, arm, paid))
+
+    return Kiosk
+
+
+class Sleeping:
+    """The last arm is always absent, and its values mean nothing."""
+
+    problem = Problem(n_arms=3, absent=lambda t: np.array([False, False, True]))
+
+    def step(self, arm):
+        return [0.0, 1.0, -100.0][arm], [1.0, 0.0, -100.0][arm]
+
+
 def plan(cls, seed=0):
     study = Experiment(
         name="s", environments=[environment(cls)], agents=["uniform"], horizon=1000, replications=2, seed=seed
@@ -47,8 +77,21 @@ def plan(cls, seed=0):
         (make_slots(lambda t, arm, paid: paid > 0), "larger on the arms that pay more"),
         (make_slots(lambda t, arm, paid: MEANS.max()), "equal on all arms"),
         (make_slots(lambda t, arm, paid: t == 1000), "equal on all arms"),
+        (make_slots(lambda t, arm, paid: MEANS[arm], problem=Problem(n_arms=4)), "larger on the arms that pay more"),
+        (make_kiosk(lambda expected, arm, paid: expected.max()), "equal on all arms"),
+        (make_kiosk(lambda expected, arm, paid: expected[arm]), "larger on the arms that pay more"),
     ],
-    ids=["flag", "flag of rare clicks", "mean", "success", "best mean", "done"],
+    ids=[
+        "flag",
+        "flag of rare clicks",
+        "mean",
+        "success",
+        "best mean",
+        "done",
+        "problem",
+        "best sale",
+        "expected sale",
+    ],
 )
 def test_value_that_is_no_regret_is_refused_with_both_remedies(cls, fault):
     with pytest.raises(BadParameter, match=f"{fault}.*Return the regret there.*or return only the reward"):
@@ -66,9 +109,26 @@ def test_value_that_is_no_regret_is_refused_with_both_remedies(cls, fault):
         make_slots(lambda t, arm, paid: [0.2, 1.0, 0.0, 0.4][arm]),
         make_slots(lambda t, arm, paid: [0.0, 0.3, 0.1, 0.05][arm]),
         make_slots(lambda t, arm, paid: MEANS[arm] - 0.1, wrap=Feedback),
-        make_slots(lambda t, arm, paid: MEANS[arm] - 0.1, problem=Problem(n_arms=4)),
+        make_slots(lambda t, arm, paid: GAPS[arm], problem=Problem(n_arms=4)),
+        make_kiosk(lambda expected, arm, paid: expected.max() - expected[arm]),
+        make_kiosk(lambda expected, arm, paid: expected.max() - paid),
+        make_kiosk(lambda expected, arm, paid: expected.max(), wrap=Feedback),
+        Sleeping,
     ],
-    ids=["gap", "realised", "miss", "equal arms", "constraint", "costs", "feedback", "problem"],
+    ids=[
+        "gap",
+        "realised",
+        "miss",
+        "equal arms",
+        "constraint",
+        "costs",
+        "feedback",
+        "problem",
+        "contexts",
+        "realised on contexts",
+        "feedback on contexts",
+        "sleeping",
+    ],
 )
 def test_right_environment_is_accepted(cls, seed):
     assert len(plan(type("Slots", (cls,), {}), seed)) == 1
