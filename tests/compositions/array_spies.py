@@ -28,6 +28,8 @@ def make_spies(base, case, arguments):
 class ArrayEnvironment:
     """Its only state that a play changes is ``n_steps``, which the engine may have to undo in some replications."""
 
+    may_skip_steps = True
+
     def __init__(self, streams):
         seeds = zip(streams.reward.integers(0, 2**32), streams.instance.integers(0, 2**32), strict=True)
         arguments = [{"seed": own, "world_rng": np.random.default_rng(shared)} for own, shared in seeds]

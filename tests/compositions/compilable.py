@@ -18,6 +18,7 @@ from .twins import list_changed_columns
 class Bandit:
     """Each play of an arm lowers its mean, and costs a fee."""
 
+    may_skip_steps = True
     n_arms = N_ARMS
     regret_is_gap = False
 

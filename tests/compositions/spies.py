@@ -96,6 +96,8 @@ def make_value(kind, number, t, buffer):
 class EnvironmentSpy:
     """A bandit whose means depend on a shared draw and on the round. A subclass sets ``case``."""
 
+    may_skip_steps = True
+
     def set_up(self, given):
         self.rng = make_generator(given)
         self.world = int((given.get("world_rng") or self.rng).integers(2**20))

@@ -46,6 +46,8 @@ class Listener:
 class Tiring:
     """Pays 1 / (number of steps), so a step without a play would show."""
 
+    may_skip_steps = True
+
     def __init__(self, streams):
         self.problem = Problem(n_arms=2, reward_range=(0.0, 1.0))
         self.steps = np.zeros(streams.size)

@@ -8,6 +8,7 @@ from bandits.simulation.plain.environment import PlainEnvironment
 
 
 class Fatigue:
+    may_skip_steps = True
     n_arms = 4
     reward_range = (0, 1)
 
