@@ -36,6 +36,13 @@ class Backlog:
         """Predicted core seconds of the replications that were not handed out yet."""
         return self.predict_seconds(self.estimate.seconds if self.estimate else 0.0)
 
+    def count_batches(self) -> int:
+        """Return the number of batches that were not handed out yet, or more if their size is not known."""
+        if self.job.one_batch:
+            return len(self.ranges)
+        size = self.estimate.grain if self.estimate else 1
+        return sum(-(-count // size) for _, count in self.ranges)
+
     def predict_seconds(self, guess: float) -> float:
         """Return `seconds`, where a replication takes ``guess`` seconds unless its time was measured."""
         each = self.estimate.seconds if self.estimate and self.estimate.measured else guess

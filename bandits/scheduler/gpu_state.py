@@ -1,13 +1,46 @@
-"""GPU state after a task: loaded models, uncollected tensors and CUDA errors. Torch is used only if already loaded."""
+"""GPU state after a task: loaded models, memory and CUDA errors. Torch is used only if already loaded."""
 
 import gc
 import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import Any
+from typing import Any, NamedTuple
+
+from ..system.memory import memory, read_peak_memory
 
 _loading_s = 0.0
+
+
+class MemoryUse(NamedTuple):
+    """The memory of a task.
+
+    Attributes:
+        peak: The most bytes that its tensors had on the GPU.
+        available: The GPU's bytes that no other process has.
+        total: All bytes of the GPU.
+        host_share: The largest part of the machine's main memory that its process has had.
+    """
+
+    peak: int
+    available: int
+    total: int
+    host_share: float
+
+
+def reset_memory_peak() -> None:
+    """Begin a measurement for `read_memory_use`."""
+    if (torch := _get_torch_with_gpu()) is not None and torch.cuda.is_initialized():
+        torch.cuda.reset_peak_memory_stats(0)
+
+
+def read_memory_use() -> MemoryUse | None:
+    """Return the use of memory since `reset_memory_peak`; None without a GPU."""
+    if (torch := _get_torch_with_gpu()) is None:
+        return None
+    free, total = torch.cuda.mem_get_info(0)
+    available = free + torch.cuda.memory_reserved(0)
+    return MemoryUse(torch.cuda.max_memory_allocated(0), available, total, read_peak_memory() / memory())
 
 
 @contextmanager

@@ -10,6 +10,7 @@ from typing import Any, Literal
 from ..errors import UsageError
 
 Determinism = Literal["auto", "strict", "off"]
+ROUNDING = 1e-9  # by which the shares of a full GPU may exceed 1
 
 
 @dataclass(frozen=True)
@@ -76,7 +77,7 @@ def is_share(gpus: float) -> bool:
 
 def processes_per_gpu(share: float) -> int:
     """Return the number of processes with this share that fit on one GPU."""
-    return max(1, int(1 / share + 1e-9))
+    return max(1, int(1 / share + ROUNDING))
 
 
 def list_gpu_slots(share: float) -> list[str]:

@@ -381,6 +381,8 @@ def execute_on_node(
     result = replace(result, task=task)
     if result.cuda_broken:
         _retire_worker()
+    elif job.may_share:  # the next task may get the whole GPU, in another worker
+        job.free_memory()
     if result.data is not None:
         return replace(result, data=b""), PickleBuffer(result.data)
     if files is not None and "FileNotFoundError" in (result.cause or ""):

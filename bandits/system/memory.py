@@ -1,5 +1,7 @@
 """Memory available to this process. Linux overcommits memory, and kills a process that uses too much."""
 
+import sys
+
 from .quotas import memory_quota
 
 
@@ -13,6 +15,17 @@ def memory() -> float:
         if address_space != psutil.RLIM_INFINITY:
             limits.append(address_space)
     return min(limits)
+
+
+def read_peak_memory() -> int:
+    """Return the most bytes that this process has held in main memory."""
+    if sys.platform == "win32":
+        import psutil
+
+        return int(psutil.Process().memory_info().peak_wset)
+    import resource
+
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)
 
 
 def memory_left() -> float:

@@ -14,7 +14,7 @@ As CUDA does, the stand-in
 - refuses ``numpy()``, a generator of another device, products of integer matrices, and drivers of ``lstsq`` but "gels";
 - refuses, or warns of, the operations that ``torch.use_deterministic_algorithms`` documents as not deterministic;
 - has a random generator for each GPU, reads ``CUDA_VISIBLE_DEVICES`` once, and cannot be used again after a fork;
-- runs out of memory at its size, or at the fraction that was set for the process;
+- runs out of memory at its size, less what another program has ``taken``, or at the process's fraction;
 - meets a bad index or probability with a device-side assert, after which all work on a GPU fails in this process.
 
 It is a model of CUDA, and cannot show speed, rounding, streams, or missing kernels beyond those above. Its memory is a
@@ -51,9 +51,9 @@ def strict_cuda(gpus: int = 1, memory: int = 16 * 2**30) -> Iterator[Cuda]:
         yield cuda
 
 
-def install(gpus: int = 1, memory: int = 16 * 2**30) -> None:
+def install(gpus: int = 1, memory: int = 16 * 2**30, taken: int = 0) -> None:
     """Simulate CUDA for the rest of this process, unless torch sees a GPU. Plug-ins call this in workers."""
     if not torch.cuda.is_available():
         stack = ExitStack()
-        stack.enter_context(strict_cuda(gpus, memory))
+        stack.enter_context(strict_cuda(gpus, memory)).taken = taken
         atexit.register(stack.close)

@@ -25,6 +25,7 @@ class Cuda:
     Attributes:
         waits: Synchronisations of the host with a GPU, counted by the innermost line outside of torch.
         used, peak: Bytes on each GPU, now and at most.
+        taken: Bytes that another program has on each GPU.
         fractions: The share of each GPU's memory to which this process is limited.
         current: Index of the default GPU.
         running: Index of the device of the present operation.
@@ -37,6 +38,7 @@ class Cuda:
         self.waits = Counter[str]()
         self.used = Counter[int]()
         self.peak = Counter[int]()
+        self.taken = 0
         self.fractions: dict[int, float] = {}
         self.generators = [torch._C.Generator().manual_seed(i) for i in range(gpus)]
         self.current = 0
@@ -85,14 +87,22 @@ class Cuda:
 
         size = holder.nbytes() if isinstance(holder, torch.UntypedStorage) else 0
         allowed = self.memory * self.fractions.get(index, 1.0)
-        if self.used[index] + size > allowed:
-            free = self.memory - self.used[index]
+        free = self.count_free_bytes(index)
+        if self.used[index] + size > allowed or size > free:
             raise torch.OutOfMemoryError(
                 f"CUDA out of memory. Tried to allocate {size / 2**20:.2f} MiB. GPU {index} has a total capacity of "
                 f"{self.memory / 2**20:.2f} MiB of which {free / 2**20:.2f} MiB is free. "
                 f"{allowed / 2**20:.2f} MiB allowed"
             )
         holder._allocation = _Allocation(self, index, size)
+
+    def count_free_bytes(self, index: int) -> int:
+        """Return the bytes of a GPU that no program has."""
+        return self.memory - self.taken - self.used[index]
+
+    def reset_peak(self, index: int) -> None:
+        """Forget the peak of a GPU's memory."""
+        self.peak[index] = self.used[index]
 
     def check(self) -> None:
         """Raise the error of an earlier device-side assert."""
