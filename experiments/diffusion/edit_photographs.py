@@ -105,6 +105,11 @@ class EditPhotographs(ShowsPhotographs, Edit, DeclaresVerdictRules):
         examine(self.model, self.weights, self.families).side_of(self.size)
         self.check_images()
 
+    def _fit_batch(self, gpu_bytes: float) -> int:
+        from bandits.neural.pipelines.batch_sizes import count_pipeline_images
+
+        return count_pipeline_images(gpu_bytes, self.model, self.size)
+
     def run(self, batch: Batch) -> None:
         """Log similarity and the network evaluations; keep the images before and after."""
         import torch

@@ -112,6 +112,11 @@ class StylePhotographs(ShowsPhotographs):
         examine(self.model, self.weights, self.families).side_of(self.size)
         self.check_images()
 
+    def _fit_batch(self, gpu_bytes: float) -> int:
+        from bandits.neural.pipelines.batch_sizes import count_pipeline_images
+
+        return count_pipeline_images(gpu_bytes, self.model, self.size)
+
     def run(self, batch: Batch) -> None:
         """Log the similarity of styles and the network evaluations; keep the reference and the drawing."""
         import torch

@@ -106,9 +106,9 @@ def check_parts(folder: Path, parts: Sequence[str]) -> None:
             raise AdapterError(f"the pipeline at '{folder}' has a {part} with custom code, which is never run")
 
     for part in parts:
-        if not any(index.get(part) or ()) or not _list_part_files(folder, part):
+        if not any(index.get(part) or ()) or not list_part_files(folder, part):
             raise AdapterError(f"the pipeline at '{folder}' has no {part}: it needs {', '.join(parts)}")
-        files = _list_part_files(folder, part)
+        files = list_part_files(folder, part)
         if any(file.name == "config.json" for file in files) and all(file.suffix == ".json" for file in files):
             raise WeightsNotFound(
                 f"the pipeline at '{folder}' has no weights for its {part}: if its download was interrupted, repeat "
@@ -127,7 +127,7 @@ def locate_part(folder: Path, part: str) -> Path:
     return folder / part if (folder / part).is_dir() else folder
 
 
-def _list_part_files(folder: Path, part: str) -> list[Path]:
+def list_part_files(folder: Path, part: str) -> list[Path]:
     """List the files of a part of a pipeline, in order; a part may be a file itself."""
     if (folder / part).is_dir():
         return sorted(path for path in (folder / part).rglob("*") if path.is_file())
@@ -252,7 +252,7 @@ def hash_pipeline_files(folder: Path, parts: Sequence[str]) -> str:
     from safetensors import SafetensorError, safe_open
 
     digest = hashlib.sha256()
-    for path in (path for part in sorted(parts) for path in _list_part_files(folder, part)):
+    for path in (path for part in sorted(parts) for path in list_part_files(folder, part)):
         digest.update(json.dumps(str(path.relative_to(folder))).encode())
         try:
             if path.suffix == ".safetensors":

@@ -38,6 +38,7 @@ class Network:
         unet: A pipeline's UNet, for hooks; None if there is none. Direct calls are not counted.
         prepared: What the sampler's ``setup`` has returned; None without one.
         prompts: The prompt of each sample; empty if all samples share their condition.
+        generators: The generators of `run_scheduler`: one for each replication whose samples pass the network together.
         evaluated: Number of samples that have passed the model.
         has_paired: Whether `pair` was called, which makes the sampler a guidance rule.
         after_pass: Is called after each pass, and may raise an error.
@@ -54,6 +55,7 @@ class Network:
         self.unet = getattr(model, "unet", None)
         self.prepared: Any = None
         self.prompts: tuple[str, ...] = ()
+        self.generators = [torch.default_generator]  # seeded for each replication, and the same on all devices
         self.evaluated = 0
         self.has_paired = False
         self.after_pass: Callable[[], None] = lambda: None
@@ -168,19 +170,22 @@ def run_scheduler(name: str, network: Network, z: Tensor, *, calls: int, predict
     guidance rule, ``predict(x, sigma)`` replaces ``network(x, sigma)``. Both predict noise, for any model.
     """
     check_scheduler_options(name, options)
-    options["generator"] = torch.default_generator  # seeded for each replication, and the same on all devices
+    n = len(network.generators)  # each replication has its own scheduler, and so the draws that it would have alone
 
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # NumPy's, about diffusers' code
-        scheduler = _build_scheduler(name, network, options)
-        _set_most_steps(scheduler, calls)
-        step_options = _select_arguments(scheduler.step, options)
-        z = z * scheduler.init_noise_sigma
+        schedulers = [_build_scheduler(name, network, options) for _ in range(n)]
+        for scheduler in schedulers:
+            _set_most_steps(scheduler, calls)
+        step_options = [_select_arguments(scheduler.step, options | {"generator": g}) for g in network.generators]
+
+        parts = list((z * scheduler.init_noise_sigma).chunk(n))
         for t in scheduler.timesteps:
-            scaled = scheduler.scale_model_input(z, t)
+            scaled = torch.cat([schedulers[i].scale_model_input(parts[i], t) for i in range(n)])
             sigma = network.sigma(t)
             eps = predict(scaled * math.hypot(1, sigma), sigma) if predict else network.eps(scaled, float(t))
-            z = scheduler.step(eps, t, z, **step_options).prev_sample
-    return z
+            for i, eps_part in enumerate(eps.chunk(n)):
+                parts[i] = schedulers[i].step(eps_part, t, parts[i], **step_options[i]).prev_sample
+    return torch.cat(parts)
 
 
 def guide_plainly(network: Network, z: Tensor, noise: Any, *, calls: int) -> Tensor:
