@@ -103,6 +103,11 @@ SECTIONS = {
         Card("Similar arms", "Arms arrive over time and reveal each other.", "examples/similar_arms.py"),
         Card("Stock levels", "A level reveals the profit of all lower levels.", "examples/inventory.py"),
         Card("Causal bandit", "Watching the causes replaces interventions.", "examples/causal_bandit.py"),
+        Card(
+            "Regret against graphs",
+            "The spectral gap and the independence number.",
+            "examples/regret_against_graphs.py",
+        ),
     ],
     "Multi-agent bandits": [
         Card("Gossip", "Group regret beside the lower bound.", "results/multi-agent.md", "multi-agent.svg"),
