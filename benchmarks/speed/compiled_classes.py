@@ -2,8 +2,8 @@
 
     python benchmarks/speed/compiled_classes.py
 
-Times are microseconds of CPU time for one round of one replication, the least of three runs. The engine plays 100
-replications. The last column is what the first run of a process takes more than later runs: compilation and checks.
+Times are microseconds of CPU time for one round of one replication, the least of three runs. In Python, the
+engine plays 1, 10 and 100 replications; compiled, it plays 100. The last column is what the first run of a process takes more than later runs: compilation and checks.
 """
 
 import math
@@ -18,7 +18,7 @@ from bandits import Feedback, environment, register_agent, register_environment,
 
 REPLICATIONS = 100
 HORIZON = 2_000
-PYTHON_HORIZON = 100  # of the engine without the option, and for a class that is as slow with it
+PYTHON_HORIZONS = {1: 10_000, 10: 2_000, 100: 500}  # by replications; also for a class that is as slow with the option
 GRAPH_MEANS = np.linspace(0.0, 1.0, 20)
 TEAM_MEANS = np.linspace(0.1, 0.9, 24).tolist()
 N_LEARNERS = 8
@@ -256,22 +256,21 @@ def measure_seconds(play: Callable[[], object]) -> list[float]:
     return seconds
 
 
-def measure_engine(cls: type, world: object, horizon: int, compiled: bool) -> tuple[float, float]:
+def measure_engine(cls: type, world: object, replications: int, horizon: int, compiled: bool) -> tuple[float, float]:
     """Return the microseconds of a round, and the further seconds of the first run."""
     for own in (Adverts, Glimpses, Delays):
         register_environment(own.__name__.lower(), compiled=compiled)(own)
     register_agent("plain", compiled=compiled)(cls)
-    seconds = measure_seconds(partial(simulate, world, "plain", horizon=horizon, replications=REPLICATIONS))
-    return 1e6 * min(seconds) / horizon / REPLICATIONS, seconds[0] - min(seconds)
+    seconds = measure_seconds(partial(simulate, world, "plain", horizon=horizon, replications=replications))
+    return 1e6 * min(seconds) / horizon / replications, seconds[0] - min(seconds)
 
 
 if __name__ == "__main__":
-    print("class         bare loop  in Python   compiled  / bare  / Python  first run")
+    print("class         bare loop   1 replication       10      100   compiled  first run")
     for cls, world, loop in WORKLOADS:
-        in_python, _ = measure_engine(cls, world, PYTHON_HORIZON, False)
-        compiled, first = measure_engine(cls, world, PYTHON_HORIZON if cls is Sampling else HORIZON, True)
+        in_python = [measure_engine(cls, world, *size, False)[0] for size in PYTHON_HORIZONS.items()]
+        horizon = PYTHON_HORIZONS[REPLICATIONS] if cls is Sampling else HORIZON
+        compiled, first = measure_engine(cls, world, REPLICATIONS, horizon, True)
         bare = 1e6 * min(measure_seconds(partial(loop, np.random.default_rng(0)))) / HORIZON
-        print(
-            f"{cls.__name__:12} {bare:10.1f} {in_python:10.1f} {compiled:10.2f} {compiled / bare:7.2f} "
-            f"{compiled / in_python:9.2f} {first:8.1f} s"
-        )
+        one, ten, hundred = in_python
+        print(f"{cls.__name__:12} {bare:10.1f} {one:15.1f} {ten:8.1f} {hundred:8.1f} {compiled:10.2f} {first:8.1f} s")
