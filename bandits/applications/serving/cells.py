@@ -17,7 +17,7 @@ from ...io.tables.encoders import PROBES, Encode, describe_truncation, is_same_e
 from ...io.tables.hashing import Cell, hash_to_bucket
 from ...io.tables.label_sets import split_cell
 from ...io.tables.table import YES, as_text
-from ...io.tables.times import ISO_DATE
+from ...io.tables.times import ISO_DATE, parse_clock_time
 from ...io.tables.tokens import tokenise_texts
 from ...problem import Preparation, Source
 from ...protocol import FloatArray
@@ -265,6 +265,8 @@ def _convert_cell(name: str, cell: Any, length: int | None) -> list[float]:
 
 def _convert_time(name: str, cell: Any, unit: str | None) -> Any:
     """Convert a time or a duration to a number in the table's ``unit``, and NaT to None. Other cells stay unchanged."""
+    if unit and unit.startswith("m") and (since_midnight := parse_clock_time(cell)) is not None:
+        cell = since_midnight
     is_duration = isinstance(cell, timedelta | np.timedelta64)
     is_time = isinstance(cell, date | np.datetime64) or (isinstance(cell, str) and ISO_DATE.fullmatch(cell.strip()))
     if not (is_time or is_duration or (unit and isinstance(cell, str))):
@@ -276,7 +278,7 @@ def _convert_time(name: str, cell: Any, unit: str | None) -> Any:
     if unit is not None:
         import pandas as pd
 
-        expected = "a timedelta" if unit.startswith("m") else _EXPECTED_TIME
+        expected = "a timedelta or a clock time" if unit.startswith("m") else _EXPECTED_TIME
         with suppress(ValueError):  # such as 2026-02-30
             if is_duration if unit.startswith("m") else is_time:
                 time = pd.Timedelta(cell) if is_duration else pd.Timestamp(cell)

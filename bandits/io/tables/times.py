@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import calendar
 import re
+from datetime import time, timedelta
 from typing import TYPE_CHECKING, Any, Literal, get_args
 
 import numpy as np
@@ -26,6 +27,7 @@ MONTHS = tuple(calendar.month_name)[1:]
 UNIX_TIME_RANGE = 9.5e8, 4.1e9  # the years 2000 to 2100, in Unix time
 SERIAL_DAY_RANGE = 36_526, 54_789  # the years 2000 to 2050, in the serial days of spreadsheets
 ISO_DATE = re.compile(r"\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?P<zone>Z|[+-]\d\d(?::?\d\d)?)?)?")
+CLOCK_TIME = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d(?:\.\d+)?))?(?:\s*([ap])\.?m\.?)?", re.IGNORECASE)
 TIMESTAMP_NAME = re.compile(r"time|date|stamp|epoch|_at$|^ts$", re.IGNORECASE)
 DATE_NAME = re.compile(
     r"(^|(?<!per) )(date|datetime|day|week|month|time|timestamp|at|datum|tag|fecha|d[ií]a|data|jour)$|^date "
@@ -73,12 +75,17 @@ def holds_dates(column: pd.Series) -> bool:
 def parse_dates(column: pd.Series) -> pd.Series | None:
     """Return texts such as 2026-03-31 or 31.03.2026 as the times of a Parquet file; None for other columns.
 
+    Clock times, such as 13:08, become durations since midnight.
+
     Raises:
         UnreadableTimes: The order of day and month is ambiguous, or a cell among dates is not a date.
     """
     import pandas as pd
 
-    if pd.api.types.infer_dtype(column) != "string":
+    kind = pd.api.types.infer_dtype(column)
+    if kind in ("string", "time", "mixed") and (durations := _parse_clock_times(column)) is not None:
+        return durations
+    if kind != "string":
         return None
     if (times := _parse_iso_dates(column)) is not None:
         return times
@@ -87,6 +94,36 @@ def parse_dates(column: pd.Series) -> pd.Series | None:
     n_dates = sum(len(re.findall(r"\d+|[^\W\d]{3,}", cell.partition(":")[0])) >= DATE_PARTS for cell in sample)
     is_dated = DATE_NAME.search(_normalise_name(column.name)) or all(map(looks_like_date, sample))
     return parse_times(column) if 2 * n_dates > len(sample) and is_dated else None
+
+
+def parse_clock_time(cell: object) -> timedelta | None:
+    """Return the duration since midnight of a `datetime.time`, or of a text such as 13:08 or 1:08 pm; else None."""
+    if isinstance(cell, time):
+        return timedelta(hours=cell.hour, minutes=cell.minute, seconds=cell.second, microseconds=cell.microsecond)
+    match = CLOCK_TIME.fullmatch(cell.strip()) if isinstance(cell, str) else None
+    if match is None:
+        return None
+
+    hour, minute, second, half = match.groups()
+    hours = int(hour) % 12 + 12 * (half.lower() == "p") if half else int(hour)
+    return timedelta(hours=hours, minutes=int(minute), seconds=float(second or 0))
+
+
+def _parse_clock_times(column: pd.Series) -> pd.Series | None:
+    """Parse a column whose filled cells are all clock times; None for any other column."""
+    import pandas as pd
+
+    durations = {}
+    for cell in column.dropna():
+        if not isinstance(cell, str | time):
+            return None
+        if cell not in durations:
+            durations[cell] = parse_clock_time(cell)
+            if durations[cell] is None and not is_missing(cell):
+                return None
+    if all(duration is None for duration in durations.values()):
+        return None
+    return pd.Series([*map(durations.get, column)], column.index, "timedelta64[us]", column.name)
 
 
 def _parse_iso_dates(column: pd.Series) -> pd.Series | None:

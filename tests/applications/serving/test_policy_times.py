@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import pickle
 from datetime import date, datetime, timedelta, timezone
+from datetime import time as clock
 
 import numpy as np
 import pandas as pd
@@ -164,3 +165,16 @@ def test_preparation_that_was_pickled_without_units_loads():
     del vars(older)["time_units"]
 
     assert pickle.loads(pickle.dumps(older)).time_units == {}
+
+
+@pytest.mark.parametrize("form", ["%H:%M", "%I:%M:%S %p", None])
+def test_clock_times_are_durations_since_midnight(form):
+    spans = pd.Series(pd.timedelta_range("8h", periods=N, freq="11min"))
+    times = DAYS[0] + spans
+    policy = train(times.dt.time if form is None else times.dt.strftime(form))
+
+    expected = estimate(train(spans), timedelta(hours=13, minutes=8))
+    for cell in "13:08", "1:08 pm", clock(13, 8):
+        assert estimate(policy, cell) == pytest.approx(expected)
+    with pytest.raises(BadParameter, match="a clock time"):
+        estimate(policy, "2024-04-01 13:08")
