@@ -80,8 +80,6 @@ REFUSALS = {
     ("as_learner", restarted): "a policy",
     ("as_optimiser", served): "a policy",
     ("as_optimiser", restarted): "a policy",
-    ("as_plain_with_generator", restarted): "rng.* cannot be restored",
-    ("as_plain_without_seed", restarted): "may draw from the global generators",
     ("as_torch", with_lost_rewards): "define update_some",
     ("as_module_with_optimiser", with_lost_rewards): "define update_some",
     ("as_module_in_a_loop", with_lost_rewards): "define update_some",

@@ -13,6 +13,7 @@ from ...protocol import Agent, BoolArray, FloatArray, IntArray, Problem
 from ...simulation.playing.loop import MIN_LANES
 from .batches import convert_each
 from .knowledge import export_state, import_state, is_array, is_plain, list_changes
+from .objects.adapters import lend_objects, set_objects_aside
 from .ownership import Owner, Ownership
 
 # Problem features that store no data for each arm, and so allow new arms.
@@ -41,8 +42,10 @@ class Absence:
         return self._mask
 
     def follow(self, agent: Agent) -> None:
-        """Copy the agent's state to the twin, except boolean flags, which say whether arms can be absent."""
-        if agent is not self.twin:
+        """Copy the agent's state to the twin, except a plain object, and flags that say whether arms can be absent."""
+        if agent is self.twin:
+            return
+        with set_objects_aside(agent), set_objects_aside(self.twin):
             import_state({path: value for path, value in export_state(agent).items() if _is_state(value)}, self.twin)
 
     def mark(self, absent: BoolArray) -> None:
@@ -53,8 +56,13 @@ class Absence:
         """Let the twin choose among all arms again."""
         self._mask[:] = False
 
+    def play(self, agent: Agent, t: int, context: FloatArray | None, absent: BoolArray) -> IntArray:
+        """Call `choose` for a round that is played. The agent's plain object chooses itself, and may change."""
+        with lend_objects(agent, self.twin):
+            return self.choose(agent, t, context, absent)
+
     def choose(self, agent: Agent, t: int, context: FloatArray | None, absent: BoolArray) -> IntArray:
-        """Return the agent's choice in round t without the absent arms, (K,). The agent does not change."""
+        """Return the twin's choice in round t without the absent arms, (K,). The agent does not change."""
         self.mark(absent)
         self.follow(agent)
         action = self.twin.act(t, context)

@@ -9,6 +9,8 @@ from ...protocol import Abilities, Agent
 from ...simulation.state import is_deterministic, walk_state
 from .arms import Absence
 from .batches import Requests
+from .objects.adapters import find_adapter, set_objects_aside
+from .objects.plain_state import Rehearsal
 
 FIRST_UNUSED_REPLICATION = 2**31  # the first of the replications whose random numbers no simulation or policy uses
 
@@ -26,14 +28,17 @@ class PropensityEstimator:
     Args:
         agent: The agent. Estimation moves its random streams, so pass a copy and not the agent that is served.
         streams: The agent's random streams.
+        rehearsal: For a plain class, gives the agent's object its state before each draw.
     """
 
-    def __init__(self, agent: Agent, streams: Streams) -> None:
+    def __init__(self, agent: Agent, streams: Streams, rehearsal: Rehearsal | None = None) -> None:
         self._agent = agent
+        self._rehearsal = rehearsal
         self._streams = (streams.agent, streams.ties)
         self._drawn_from = Abilities.of(agent).drawn_from  # the attribute with the agent's probabilities, if any
-        self._keys = [leaf for leaf in walk_state(agent) if isinstance(leaf.value, Key)]
-        self.exact = self._drawn_from is not None or is_deterministic(agent)
+        with set_objects_aside(agent):
+            self._keys = [leaf for leaf in walk_state(agent) if isinstance(leaf.value, Key)]
+        self.exact = find_adapter(agent) is None and (self._drawn_from is not None or is_deterministic(agent))
 
     def of(self, t: int, context: FloatArray | None, n_arms: int, draws: int, skipped: int = 0) -> FloatArray:
         """Return each arm's probability in round t, (K,): exact, or from ``draws`` draws after ``skipped`` draws."""
@@ -41,12 +46,15 @@ class PropensityEstimator:
             return compute_exact_probabilities(self._agent, self._drawn_from, t, context)
 
         counts: FloatArray = np.zeros(n_arms)
-        if self.exact:
-            draws = 1
+        positions = self._rehearsal and self._rehearsal.read_positions()
         for i in range(draws):
             self._move_streams(FIRST_UNUSED_REPLICATION + skipped + i)
+            if self._rehearsal:
+                self._rehearsal.rewind()
             arms = np.atleast_1d(self._agent.act(t, context)[..., 0])
             counts[arms[arms >= 0]] += 1.0  # -1 is an empty position of a slate
+            if self.exact or (i == 0 and self._rehearsal and self._rehearsal.read_positions() == positions):
+                return counts  # the choice has drawn nothing
         return np.asarray(counts / draws)
 
     def of_each(

@@ -104,7 +104,7 @@ class PendingChoices:
         return rows, np.frombuffer(pool.getvalue(), dtype=np.uint8)
 
     def restore(self, rows: list[Any], data: NDArray[np.uint8]) -> None:
-        """Take the result of `export`. Only the attributes that the class itself sets are accepted from a file."""
+        """Take the result of `export`."""
         pool = io.BytesIO(data.tobytes())
 
         def decode(value: Any) -> Any:
@@ -118,5 +118,8 @@ class PendingChoices:
             return array if kind == "array" else array[()]
 
         for t, choice in rows:
-            known = (row for row in choice if any(matches_path(tuple(row[0]), each) for each in self._state.attributes))
-            self.by_round[t] = [(tuple(path), Lending(lending), decode(value)) for path, lending, value in known]
+            self.accept(t, [(tuple(path), Lending(lending), decode(value)) for path, lending, value in choice])
+
+    def accept(self, t: int, choice: Choice) -> None:
+        """Keep a choice from a file, with only those attributes that the class itself sets."""
+        self.by_round[t] = [row for row in choice if any(matches_path(row[0], each) for each in self._state.attributes)]

@@ -3,6 +3,9 @@
 A policy has metadata, and a state: arrays, numbers and texts by their paths in the agent, such as "models/theta". A
 step finds an agent by the names of its arrays, so that it also serves a user's subclass, and a class that holds the
 agent. The last axis of an array is the replication.
+
+Format 2 ended with 0.21.0. Since then, the object of a plain class is no part of the state, but a snapshot under the
+key "objects" of the metadata. A file without that key needs no step: its paths still lead into the object.
 """
 
 from collections.abc import Iterator, Mapping
@@ -14,7 +17,7 @@ from .pins import drop_fields_of_pins
 from .releases import find_version_in_release, is_before, list_retired_versions
 from .version_table import LAST_RELEASES
 
-FORMAT = 2
+FORMAT = 3
 
 Metadata = dict[str, Any]
 State = dict[str, Any]
@@ -185,7 +188,7 @@ def _add_thompson_payouts(state: State, metadata: Metadata) -> State:
 
 
 def _add_stacked_payouts(state: State, metadata: Metadata) -> State:
-    """Complete version 1 of `stacked_ucb`, which both formats hold."""
+    """Complete version 1 of `stacked_ucb`, which formats 1 and 2 hold."""
     return _start_payouts(state, metadata, ("radius", "span", "stack", "log_odds", "pulls"))
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import copy
+import pickle
 import re
 
 import numpy as np
@@ -109,3 +111,14 @@ def test_empty_position_of_a_slate_is_no_arm():
 def test_agent_that_cannot_leave_out_arms_gives_no_probabilities():
     with pytest.raises(UnsupportedProblem):
         Policy("etc", Problem(n_arms=3, reward_range=(0, 1)), horizon=900).probabilities_many(2, absent=[0])
+
+
+@pytest.mark.parametrize("name", ["linucb_disjoint", pytest.param("hashed_ucb", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("duplicate", [copy.deepcopy, lambda policy: pickle.loads(pickle.dumps(policy))])
+def test_copy_of_a_policy_has_its_own_absent_arms(name, duplicate):
+    policy = Policy(agent(name), SHOP)
+    favourite = policy.act(CONTEXTS[0], absent=[3]).arm
+    other = duplicate(policy)
+
+    assert other.probabilities(CONTEXTS[0], absent=[favourite])[favourite] == 0
+    assert other.act(CONTEXTS[0], absent=[favourite]) == policy.act(CONTEXTS[0], absent=[favourite])

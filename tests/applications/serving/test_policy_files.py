@@ -9,7 +9,7 @@ import sys
 import numpy as np
 import pytest
 
-from bandits import Policy, Problem, agent, external_agent, register_agent
+from bandits import Policy, Problem, agent, register_agent
 from bandits.applications.serving import file
 from bandits.errors import PolicyFileError, UnknownName
 
@@ -61,19 +61,6 @@ def test_uninitialised_memory_is_saved_as_zeros(tmp_path):
         assert np.isnan(saved["agent/prior"]).all()
 
 
-class OwnGenerator:
-    """Another package's policy, with random numbers of its own."""
-
-    def __init__(self, n_arms, seed):
-        self.random = random.Random(seed)
-        self.n_arms = n_arms
-
-    def select_arm(self):
-        return self.random.randrange(self.n_arms)
-
-    def update(self, arm, reward): ...
-
-
 class Counts:
     """Counts in a number, and makes an attribute only once it plays."""
 
@@ -91,8 +78,14 @@ class Counts:
         self.last = feedback.reward.copy()
 
 
-def test_agent_that_cannot_be_saved_says_why_in_one_line(tmp_path):
-    external_agent("lucky", OwnGenerator)
+class OwnGenerator(Counts):
+    def __init__(self, problem, streams):
+        super().__init__(problem, streams)
+        self.random = random.Random(0)
+
+
+def test_agent_on_arrays_that_cannot_be_saved_says_why_in_one_line(tmp_path):
+    register_agent("lucky")(OwnGenerator)
 
     with pytest.raises(PolicyFileError, match=r"lucky cannot be saved .*random' \(Random\)") as refusal:
         Policy(agent("lucky"), COINS).save(tmp_path / "lucky.npz")
@@ -115,9 +108,10 @@ class KeepsTuple:
         self.best = (arm, reward)
 
 
-def test_changed_tuple_is_named_as_the_reason_for_not_saving(tmp_path):
-    with pytest.raises(PolicyFileError, match=r"best/0' \(int\) cannot be restored"):
-        train_policy(agent(KeepsTuple), (1, 1.0)).save(tmp_path / "tuple.npz")
+def test_changed_tuple_is_saved(tmp_path):
+    train_policy(agent(KeepsTuple), (1, 1.0)).save(tmp_path / "tuple.npz")
+
+    assert Policy.load(tmp_path / "tuple.npz").act().arm == 1
 
 
 def test_plugin_agent_is_saved_and_needs_the_plugin_to_load(tmp_path):
