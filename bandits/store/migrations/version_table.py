@@ -73,7 +73,7 @@ LAST_RELEASES: dict[str, dict[str, dict[int, str]]] = {
     },
     "trial": {
         "edit_photographs": {1: "0.8.0"},
-        "fine_tune": {1: "0.10.0", 2: "0.13.0", 3: "0.19.0", 4: "0.20.0"},
+        "fine_tune": {1: "0.10.0", 2: "0.13.0", 3: "0.19.0", 4: "0.20.0", 5: "0.21.0"},
         "language_model": {1: "0.8.0"},
         "memcontrol": {1: "0.5.0"},
         "noise_digits": {1: "0.8.0"},

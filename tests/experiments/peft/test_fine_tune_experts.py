@@ -6,6 +6,7 @@ import torch
 from fine_tune_fixtures import compute_plain_loss, play, prepare
 from safetensors.torch import load_file
 
+from bandits.errors import BadParameter
 from bandits.neural.errors import UnsuitableMethod, WeightsNotFound
 from bandits.neural.pipelines.folder import locate
 from bandits.neural.plugins import Tuner, linear_layers, register_tuner
@@ -29,6 +30,8 @@ FAMILIES = {
     },
     "gpt_oss": {"num_local_experts": 4},
     "granitemoe": {"num_local_experts": 4},
+    "phimoe": {"num_local_experts": 4},
+    "llama4_text": {"num_local_experts": 4, "intermediate_size_mlp": 32},
 }
 
 
@@ -86,6 +89,67 @@ def test_layers_to_transform_selects_the_experts_too(declare_mixture):
 
     assert any("experts" in name for name in trained)
     assert all("layers.1." in name for name in trained)
+
+
+def list_adapters(spec):
+    """The rank and alpha of each adapted matrix of the first block."""
+    modules = prepare(spec).tuner.model.named_modules()
+    adapters = {name: layer for name, layer in modules if "layers.0." in name and hasattr(layer, "lora_alpha")}
+    names = (getattr(layer, "parameter_name", name.rpartition(".")[2]) for name, layer in adapters.items())
+    return dict(zip(names, ((x.r["default"], x.lora_alpha["default"]) for x in adapters.values()), strict=True))
+
+
+def test_patterns_give_the_experts_their_rank_and_alpha(declare_mixture):
+    options = {"rank_pattern": {"experts.gate_up_proj": 2}, "alpha_pattern": {"experts.*": 5}}
+
+    adapters = list_adapters(declare_mixture(options=options))
+
+    assert [adapters[name] for name in ("gate_up_proj", "down_proj", "q_proj")] == [(2, 5), (8, 5), (8, 8)]
+
+
+@pytest.mark.parametrize(
+    ("excluded", "left"),
+    [(["experts"], {"weight"}), (["gate", "down_proj"], {"gate_up_proj"}), (r".*mlp\..*", set())],
+    ids=str,
+)
+def test_excluded_experts_and_routers_are_not_adapted(declare_mixture, excluded, left):
+    adapters = list_adapters(declare_mixture(options={"exclude_modules": excluded}))
+
+    assert adapters.keys() == {"q_proj", "k_proj", "v_proj", "o_proj"} | left
+
+
+def test_lora_leaves_out_the_router_of_llama_4(declare_mixture):
+    adapters = list_adapters(declare_mixture("llama4_text"))
+
+    assert "gate_up_proj" in adapters
+    assert not {"router", "weight"} & adapters.keys()
+
+
+@pytest.mark.parametrize(
+    ("family", "options", "message"),
+    [
+        (
+            "gpt_oss",
+            {"target_modules": ["q_proj", "gate_proj"]},
+            "target_modules has 'gate_proj', which matches nothing",
+        ),
+        ("mixtral", {"target_modules": ["w2", "query"]}, "target_modules has 'query'"),
+        ("mixtral", {"target_parameters": ["down_proj", "up_proj"]}, "target_parameters has 'up_proj'"),
+        ("mixtral", {"rank_pattern": {"w1": 2}}, "rank_pattern has 'w1'"),
+        ("mixtral", {"exclude_modules": ["w1"]}, "exclude_modules has 'w1'"),
+        ("mixtral", {"target_modules": ["q_proj", "w2"], "exclude_modules": ["experts"]}, "which is also a target"),
+    ],
+)
+@pytest.mark.filterwarnings("ignore::UserWarning", "ignore::RuntimeWarning")  # peft warns of some of these names
+def test_name_that_peft_would_ignore_is_refused(declare_mixture, family, options, message):
+    with pytest.raises(BadParameter, match=message):
+        prepare(declare_mixture(family, options=options))
+
+
+def test_former_names_of_the_experts_are_targets(declare_mixture):
+    adapters = list_adapters(declare_mixture(options={"target_modules": ["q_proj", "w1", "w2", "w3"]}))
+
+    assert adapters.keys() == {"q_proj", "gate_up_proj", "down_proj"}
 
 
 @pytest.mark.parametrize("family", ["mixtral", pytest.param("qwen2_moe", marks=slow)])  # with a dense first layer
