@@ -161,3 +161,19 @@ def test_unread_json_lists_are_reported(tmp_path):
     (tmp_path / "visits").write_text(json.dumps({"A": RECORDS, "B": RECORDS}))
 
     assert read_table(tmp_path / "visits").remarks == ("read the list 'A', and left out 'B'",)
+
+
+def test_appended_arrow_streams_are_read_whole(tmp_path):
+    (tmp_path / "days.arrow").write_bytes(3 * make_arrow_stream())
+
+    assert read_table(tmp_path / "days.arrow").frame["spent"].tolist() == 3 * [980.5, 1250.0, 0.0]
+
+
+def test_zstd_with_a_long_window_is_read(tmp_path):
+    packed = bytearray(zstd.compress(TEXT, options={zstd.CompressionParameter.content_size_flag: 0}))
+    packed[5] = (30 - 10) << 3  # the header's window of 2^30 bytes, as `zstd --long=30` writes for a pipe
+    (tmp_path / "visits.csv.zst").write_bytes(packed)
+
+    with pytest.raises(zstd.ZstdError, match="too much memory"):
+        zstd.decompress(packed)
+    assert read_table(tmp_path / "visits.csv.zst").frame["spent"].tolist() == [980.5, 1250.0, 0.0]

@@ -19,7 +19,7 @@ from .resolution import find_inner_specs, list_declared, list_declared_forms, li
 
 READING = "reading of tables"  # and of graphs and folders of data, as far as they are read during play
 BINDING = "binding of classes"  # how the engine calls a user's agent or environment, plain or on arrays
-ENGINE_VERSIONS = {READING: 2, BINDING: 4}
+ENGINE_VERSIONS = {READING: 3, BINDING: 4}
 
 
 @memoised

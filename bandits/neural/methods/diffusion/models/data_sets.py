@@ -16,6 +16,7 @@ import pyarrow.parquet as pq
 from numpy.typing import NDArray
 
 from bandits.errors import BadParameter, in_one_line
+from bandits.io.tables.file_formats.arrow_streams import list_saved_files, read_arrow_streams
 
 
 def resolve_single_split(path: Path) -> Path:
@@ -73,9 +74,9 @@ def read_images(path: Path) -> tuple[pa.ChunkedArray | NDArray[Any], str]:
 
 def _read_arrow_files(folder: Path) -> pa.Table:
     tables = []
-    for part in json.loads((folder / "state.json").read_text())["_data_files"]:
-        with pa.memory_map(str(folder / part["filename"])) as file:
-            tables.append(pa.ipc.open_stream(file).read_all())
+    for path in list_saved_files(folder):
+        with pa.memory_map(str(path)) as file:
+            tables.append(read_arrow_streams(file))
     return pa.concat_tables(tables)
 
 
