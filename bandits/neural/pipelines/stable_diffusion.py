@@ -20,7 +20,7 @@ PARTS = ("unet", "vae", "scheduler", "text_encoder", "tokenizer")
 CONFIGS = ("unet/config.json", "vae/config.json", "text_encoder/config.json", "scheduler/scheduler_config.json")
 UNHASHED_KEYS = ("architectures", "dtype", "torch_dtype", "transformers_version")  # keys that the digest ignores
 
-_DDIM_SCHEDULES = ("linear", "scaled_linear", "squaredcos_cap_v2")  # the betas that DDIMScheduler can compute
+_PURE_NOISE = 2.0**-24  # the alpha that the library's Euler scheduler has in place of 0
 
 
 class StableDiffusion(Adapter):
@@ -130,7 +130,9 @@ def load_scheduler(folder: Path) -> Any:
 
 
 def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
-    """Return the schedule, offset and prediction type of a scheduler, as ``DDIMScheduler`` interprets them.
+    """Return a scheduler's own alphas as a schedule, with its offset and its prediction type.
+
+    The spacing, the offset and the final alpha are as ``DDIMScheduler`` interprets the configuration.
 
     Where the last index is pure noise, its alpha of 0 becomes 2^-24, as in the library's Euler scheduler: samplers here
     divide by sqrt(alpha). In float32, that value loses the least precision.
@@ -145,14 +147,12 @@ def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
             f"{type(scheduler).__name__} has no alphas_cumprod: use the scheduler of a variance-preserving diffusion"
         )
 
-    settings: dict[str, Any] = {"clip_sample": False, "thresholding": False}
-    if scheduler.config.get("beta_schedule", "linear") not in _DDIM_SCHEDULES:  # such as "sigmoid"
-        settings |= {"trained_betas": scheduler.betas.tolist(), "rescale_betas_zero_snr": False}
-    ddim: Any = DDIMScheduler.from_config(scheduler.config, **settings)
+    ddim: Any = DDIMScheduler.from_config(scheduler.config, beta_schedule="linear")  # its betas are not used
+    alphas = scheduler.alphas_cumprod.tolist()
+    if alphas[-1] in (0, _PURE_NOISE):
+        alphas[-1] = min([_PURE_NOISE, *(alpha / 4 for alpha in alphas[-2:-1])])
     try:
-        *alphas, last = ddim.alphas_cumprod.tolist()
-        last = last or min(2.0**-24, *(alpha / 4 for alpha in alphas[-1:]))
-        schedule = Schedule((*alphas, last), float(ddim.final_alpha_cumprod))
+        schedule = Schedule(tuple(alphas), 1.0 if ddim.config.set_alpha_to_one else alphas[0])
     except ScheduleError as error:
         raise AdapterError(f"the alphas of {type(scheduler).__name__} cannot be used: {error}") from error
 
