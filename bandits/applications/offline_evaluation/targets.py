@@ -229,7 +229,19 @@ def _convert_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Tar
         return _convert_choices(chosen, distinct_arms.tolist(), log, arms)
     if by_name:
         return Target(_translate_arm_numbers([*table.columns], log, arms), array)
+    if arms is None:
+        _check_order_of_arms(log)
     return Target(_resolve_arm_names(array.shape[1], log, arms), array)
+
+
+def _check_order_of_arms(log: FixedLog) -> None:
+    """Refuse columns without names if the arms are texts such as "10" and "2", which have two usual orders."""
+    numbers = [number for arm in log.arms if (number := _parse_number(arm)) is not None]
+    if not log.numbered and len(numbers) == len(log.arms) and numbers != sorted(numbers):
+        raise BadParameter(
+            f"the log's arms {join_first_names([*map(repr, log.arms)], 'and')} are texts, so the policy's columns may "
+            "be in the order of texts or of numbers: name them in the policy's order, with arms=[...]"
+        )
 
 
 def _align_with_log(values: Any, log: FixedLog, name: str) -> tuple[Any, list[str]]:

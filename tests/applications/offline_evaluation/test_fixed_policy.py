@@ -313,3 +313,14 @@ def test_numbered_arms_of_a_log_without_header_are_called_arms():
     assert format_arm_name("7", "1") == "arm 7"
     assert format_arm_name("7", "ad") == "ad 7"
     assert format_arm_name("red", "1") == "red"
+
+
+def test_columns_without_names_are_refused_if_texts_and_numbers_have_other_orders():
+    log = pd.DataFrame({"action": ["1", "10", "2"] * 40, "reward": [0, 1, 0] * 40, "propensity": 1 / 3})
+    second = np.tile([0.0, 1.0, 0.0], (len(log), 1))
+
+    with pytest.raises(BadParameter, match=r"order of texts or of numbers.*arms="):
+        evaluate_policy(second, log)
+    named = evaluate_policy(second, log, arms=["1", "10", "2"])
+    numbered = evaluate_policy(second[:, [0, 2, 1]], log.astype({"action": int}))
+    assert named.value.value == numbered.value.value == pytest.approx(1, abs=0.05)
