@@ -229,8 +229,10 @@ def test_conventional_column_names_are_detected(log):
     assert about["features"] == ["age", "country"]
     assert all(f"'{name}' is" in about["note"] for name in ("article", "click", "propensity_score"))
 
-    with pytest.raises(BadParameter, match="has no column 'action': it has age, banner"):
+    with pytest.raises(BadParameter, match=r"has no column 'action': it has age, banner.* with --action"):
         log(text.replace("country", "banner"), **defaults).build(Streams(1, 2))  # which of the two?
+    with pytest.raises(BadParameter, match=r"has no column 'reward'.* with --reward"):
+        log(text.replace("click", "y2"), **defaults).build(Streams(1, 2))
 
 
 @pytest.mark.parametrize(

@@ -56,6 +56,7 @@ def test_damaged_file_gives_a_graph_or_one_short_error(kind, weights, file):
         ("%%MatrixMarket matrix coordinate real general\n2 2 2\n2 1 1.0\n", "1 entries, expected 2"),
         ("%%MatrixMarket matrix coordinate pattern general\n2 2 1\n3 1\n", "the node 3, expected 1..2"),
         ("% bip unweighted\n1 2\n2 3\n3 1\n3", "row 5, column 2 is empty"),
+        ("4 4\n2 3\n1 3\n1 2 4\n3\n", "as in METIS's format, pass a dict of neighbours"),
     ],
 )
 def test_error_names_the_damage(content, message, file):
