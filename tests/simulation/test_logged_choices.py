@@ -18,7 +18,7 @@ from bandits.scheduler import Settings
 COINS = environment("bernoulli", means=[0.3, 0.5, 0.7])
 WARM = environment("warm_start", of=COINS, rounds=12)
 ARMS, REWARDS = [0, 1, 2, 2, 1] * 4, [0.0, 0.0, 1.0, 1.0, 1.0] * 4
-REMEDIES = "learns_own_choices = False.*asked_in_logged_rounds = False.*Else make the change in update"
+REMEDIES = "make the change in update.*learns_own_choices = False.*asked_in_logged_rounds = False"
 
 
 @dataclass(slots=True)
