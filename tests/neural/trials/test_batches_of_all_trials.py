@@ -19,7 +19,6 @@ SINGLE_TRIALS = (
     "memcontrol",
     "meta_lora_text",
     "sample_mixture",
-    "sample_pipeline",
     "sampling_rule",
     "unlearning_text",
 )
