@@ -23,7 +23,7 @@ from ....simulation.state import is_table
 from .kinds import BASES, GLOBAL_GENERATORS, PROBLEM_TYPES
 from .snapshot import Snapshot
 
-_STANDARD = {cls.__name__: cls for cls in (*BASES.values(), Counter, int, float, bool, str)}
+_STANDARD: dict[str, Any] = {cls.__name__: cls for cls in (*BASES.values(), Counter, int, float, bool, str)}
 _STANDARD |= {"random": GLOBAL_GENERATORS[0], "numpy.random": GLOBAL_GENERATORS[1]}
 _STANDARD |= {str(lending): lending for lending in Lending}
 _WITHOUT_STATE = (*PROBLEM_TYPES, random.SystemRandom, type(threading.Lock()), type(threading.RLock()))
@@ -94,7 +94,7 @@ class Catalogue:
             self._add(f"code {inner.co_qualname} {inner.co_varnames} {inner.co_names}", inner)
 
         names = sorted(list_names(code))
-        modules = []
+        modules: list[ModuleType] = []
         scopes = [("global", vars(builtins) | namespace)]
         for prefix, scope in scopes:  # the list grows
             for name in filter(scope.__contains__, names):

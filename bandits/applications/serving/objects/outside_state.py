@@ -50,7 +50,7 @@ class OutsideState:
 
     def _list_values(self) -> Iterator[tuple[str, Any]]:
         methods = [each for each in self._code if isinstance(each, FunctionType) and each.__name__ != "__init__"]
-        names = set()
+        names: set[str] = set()
         for method in methods:
             names |= list_names(method.__code__)
             for name in list_names(method.__code__):

@@ -155,7 +155,7 @@ def _take_snapshot(adapter: PlainAgent, choices: dict[int, Any]) -> Snapshot:
 
 def _list_constructed_attributes(initial: Snapshot) -> list[str]:
     """Return the attributes that the constructor gives the object and its helpers, apart from those of libraries."""
-    names = set()
+    names: set[str] = set()
     for position, node in enumerate(initial.nodes):
         if "__class__" in node.arguments:
             cls = initial.nodes[node.arguments["__class__"]].data
