@@ -7,6 +7,7 @@ from inspect import Parameter
 from typing import Any
 
 from ...errors import is_library
+from ...protocol import Context
 from ...system.secret_filter import format_default
 from ...system.signatures import read_signature
 from .calls import find_method, has_signature, is_required, list_parameters, takes_unnamed
@@ -87,7 +88,7 @@ def describe_wrapper(
     roles: Mapping[str, str | None],
     given: Collection[str] = (),
     *,
-    has_context: bool = False,
+    context: Context | None = None,
 ) -> str:
     """Return the end of a refusal: a wrapper, the signatures of the user's class, and the engine's conventions.
 
@@ -97,7 +98,7 @@ def describe_wrapper(
         holder: An object of the class; ``make`` if there is none.
         roles: The value that the wrapper passes to each parameter of the constructor; None leaves a gap to fill in.
         given: The parameters that the user has set, which the wrapper passes on.
-        has_context: Whether the problem is known to have a context.
+        context: The problem's context, if it is known to have one.
     """
     name = getattr(make, "__name__", "")
     name = name if name.isidentifier() else "make"
@@ -119,7 +120,8 @@ def describe_wrapper(
     code = f"class {name[0].upper()}{name[1:]}Wrapper:\n    def __init__({arguments}):\n"
     code += "        self.rng = rng\n" if "rng" in taken else ""
     code += f"        self.inner = {name}({call})\n"
-    code += _METHODS[form].format(context=", context" if has_context else "")
+    features = "arm_features" if context and context.per_arm and form == "agent" else "context"  # (K, d) is usual
+    code += _METHODS[form].format(context=f", {features}" if context else "")
     code += _MESSAGES if form == "learner" and can_send(holder) else ""
 
     signatures = [_format_definition(name, make), *(_format_definition(*item) for item in methods.items())]

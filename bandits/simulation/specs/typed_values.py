@@ -135,7 +135,7 @@ class _Splitter:
                 return self._split_collection(_read_items(value))
         raise ValueError(
             f"cannot store an object of type {cls.__name__}. Pass numbers, texts, collections, arrays, graphs or "
-            "dataclasses, or your own function that returns the object"
+            "dataclasses, or your own function that returns the object, and let the class call that function"
         )
 
     def _split_parts(self, name: str, content: object, *details: object) -> Typed:

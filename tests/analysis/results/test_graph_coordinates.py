@@ -101,7 +101,11 @@ class OwnTeam(Collaborative):
         (make_team("erdos_renyi", draw="each"), "diameter", "draw=0, 1, 2"),
         (observe("random", density=0.5, draw="each"), "independence_number", "draw=0, 1, 2"),
         (observe(None, graphs=["cycle", "full"]), "degree", "changes with the round"),
-        (environment("gaussian_side_observations", graph="cycle", n_arms=3, prior="uniform"), "bound_constant", "draws its own instance"),
+        (
+            environment("gaussian_side_observations", graph="cycle", n_arms=3, prior="uniform"),
+            "bound_constant",
+            "draws its own instance",
+        ),
         (COINS, "diameter", "No environment has the network"),
     ],
 )

@@ -184,6 +184,33 @@ def test_reset_that_erases_a_prior_is_refused():
         play(COINS, agent(Forgetting))
 
 
+class Primed:
+    def __init__(self, total):
+        self.total = total
+
+    def initialize(self, n_arms):
+        self.total = [0.0] * n_arms
+
+    def select_arm(self):
+        return int(np.argmax(self.total))
+
+    def update(self, arm, reward):
+        pass
+
+
+class PrimedWithCount(Primed):
+    def __init__(self, n_arms, total):
+        super().__init__(total)
+
+
+def test_initialize_that_erases_a_prior_is_refused_and_both_remedies_play():
+    with pytest.raises(BadParameter, match=r"calls initialize\(\).*erases the numbers in Primed\.total"):
+        play(COINS, agent(Primed, total=[2.0, 7.0, 5.0]))
+
+    for spec, arm in (agent(PrimedWithCount, total=[2.0, 7.0, 5.0]), 1), (agent(Primed, total=[]), 0):
+        assert spec.build(Problem(n_arms=3), Streams(0, 1)).act(1).tolist() == [arm]
+
+
 def test_saved_policy_of_a_class_that_erases_its_prior_is_built():
     with set_within(fills_synonyms, True):
         player = agent(Forgetting).build(Problem(n_arms=3), Streams(0, 1))

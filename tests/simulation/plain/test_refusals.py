@@ -329,3 +329,33 @@ def test_x_of_update_is_not_taken_for_the_arm():
             pass
 
     assert "'x' of update(x, y) may be the arm or the features" in read_refusal(COINS, agent(Fitter, dimension=1))
+
+
+def test_error_of_a_class_whose_initialize_is_not_called_says_so():
+    class Unready:
+        def __init__(self, n_arms):
+            pass
+
+        def initialize(self):
+            self.best = 0
+
+        def select_arm(self):
+            return self.best
+
+        def update(self, arm, reward):
+            pass
+
+    assert "does not call Unready.initialize: call it in the constructor" in read_refusal(COINS, Unready)
+
+
+def test_wrapper_takes_the_features_of_the_arms_by_rows():
+    class Scorer:
+        def __init__(self, n_features):
+            pass
+
+        def score(self, rows):
+            return rows.sum(axis=1)
+
+    refusal = read_refusal(environment("linear", n_arms=3, n_features=3), Scorer)
+
+    assert "def select_arm(self, t, arm_features):" in refusal

@@ -110,7 +110,8 @@ def check_arm_count(
         if type(default) is int and default > 1 and name not in given and default in lengths and n_arms not in lengths:
             raise BadParameter(
                 f"{format_signature(make)} does not get the number of arms, {n_arms}, and keeps {default} values by "
-                f"the default of '{name}'. For the number of arms, name it n_arms; for your own value, put it after a *"
+                f"the default of '{name}'. For the number of arms, name it n_arms or pass {name}={n_arms}; for your "
+                "own value, put it after a *"
             )
 
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 import numpy as np
 
 from ....errors import BadParameter, BanditsError, UnsupportedProblem, with_user_line
-from ....protocol import Problem
+from ....protocol import Problem, method
 from ....system.scopes import set_within
 from ....text.wording import join_names
 from ...checking.binding_notes import collected_notes
@@ -110,7 +110,9 @@ def list_advice(reading: Reading) -> Iterator[str]:
     """Yield the conventions that a class from elsewhere may have broken, after an error in its first rounds."""
     if guesses := list_guesses(reading, reading.make):
         yield f"{name_class(reading)}: the engine reads {join_names(guesses, 'and')}. {NUMBERING}"
-    if any(CONTEXT_ROLES & method.call.names.keys() for method in reading.methods.values()):
+    if method(reading.make, "initialize") and (reading.form != "agent" or "n_arms" in reading.constructor.call.names):
+        yield f"The engine does not call {name_class(reading)}.initialize: call it in the constructor, or in a wrapper."
+    if any(CONTEXT_ROLES & bound.call.names.keys() for bound in reading.methods.values()):
         yield CONTEXT_SHAPES
 
 
@@ -150,8 +152,7 @@ def _format_refusal(
     if not takes_count(reading.make, constructor):
         roles |= {name: None for name, role in constructor.unfilled.items() if role in ("n_arms", "n_features")}
 
-    has_context = problem is not None and problem.context is not None
-    wrapper = describe_wrapper(reading.make, reading.form, holder, roles, given, has_context=has_context)
+    wrapper = describe_wrapper(reading.make, reading.form, holder, roles, given, context=problem and problem.context)
     faults = list(dict.fromkeys(faults))
     if len(faults) == 1:
         return f"{faults[0]}\n\n{wrapper}"

@@ -1,6 +1,7 @@
-"""An agent whose ``reset()`` erases what its constructor has set, such as a prior, has two readings."""
+"""An agent whose ``reset`` or ``initialize`` erases what its constructor has set, such as a prior, has two readings."""
 
-from typing import Any
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 import numpy as np
 
@@ -10,26 +11,31 @@ from ...checking.used_names import list_class_functions, list_names, list_reacha
 
 _UNINITIALISED = frozenset({"empty", "empty_like", "masked_all"})  # these leave arbitrary numbers in a NumPy array
 _DISCRETE_DRAWS = frozenset({"binomial", "choice", "choices", "integers", "randint", "randrange"})  # these may repeat
+_REMEDIES = {
+    "reset": "To keep these, rename the method; else end the constructor with self.reset()",
+    "initialize": "To keep these, give the constructor an argument n_arms; else let it store an empty list there",
+}
 
 
-def reset_keeping_priors(agent: Any) -> None:
-    """Call ``reset()`` of a new agent.
+@contextmanager
+def keep_priors(agent: object, name: str) -> Iterator[None]:
+    """Watch a new agent while the engine calls its method of this name, ``reset`` or ``initialize``.
 
     Raises:
-        BadParameter: The constructor has put numbers other than 0 into an array or list, and ``reset()`` replaces them
+        BadParameter: The constructor has put numbers other than 0 into an array or list, and the method replaces them
             by a constant.
     """
-    priors = {name: numbers for name, numbers in _copy_numbers(agent).items() if np.nan_to_num(numbers).any()}
-    agent.reset()
+    priors = {key: numbers for key, numbers in _copy_numbers(agent).items() if np.nan_to_num(numbers).any()}
+    yield
     if not priors:
         return
 
     cls = type(agent)
-    for name, numbers in _copy_numbers(agent).items():
-        if name in priors and _is_erased(priors[name], numbers) and not _sets_arbitrary_numbers(cls):
+    for key, numbers in _copy_numbers(agent).items():
+        if key in priors and _is_erased(priors[key], numbers) and not _sets_arbitrary_numbers(cls, name):
             raise BadParameter(
-                f"the engine calls reset() after the constructor, and so erases the numbers in {cls.__name__}.{name}. "
-                "To keep these, rename the method; else end the constructor with self.reset()"
+                f"the engine calls {name}() after the constructor, and so erases the numbers in {cls.__name__}.{key}. "
+                f"{_REMEDIES[name]}"
             )
 
 
@@ -41,7 +47,7 @@ def _is_erased(before: FloatArray, after: FloatArray) -> bool:
 
 
 def _copy_numbers(holder: object) -> dict[str, FloatArray]:
-    """Return copies of the attributes that are arrays or lists of several numbers."""
+    """Return copies of the attributes that are arrays, lists or tuples of several numbers."""
     return {
         name: np.array(value, dtype=np.float64)
         for name, value in getattr(holder, "__dict__", {}).items()
@@ -50,13 +56,13 @@ def _copy_numbers(holder: object) -> dict[str, FloatArray]:
 
 
 def _holds_numbers(value: object) -> bool:
-    if isinstance(value, list) and all(isinstance(entry, int | float | np.integer) for entry in value):
+    if isinstance(value, list | tuple) and all(isinstance(entry, int | float | np.integer) for entry in value):
         value = np.array(value)
     return isinstance(value, np.ndarray) and value.size > 1 and value.dtype.kind in "iuf"
 
 
-def _sets_arbitrary_numbers(cls: type) -> bool:
-    """Return whether a class leaves arrays uninitialised, or its ``reset()`` may draw equal numbers by chance."""
-    if _DISCRETE_DRAWS & list_reachable_names(getattr(cls, "reset", None), cls):
+def _sets_arbitrary_numbers(cls: type, name: str) -> bool:
+    """Return whether a class leaves arrays uninitialised, or its method may draw equal numbers by chance."""
+    if _DISCRETE_DRAWS & list_reachable_names(getattr(cls, name, None), cls):
         return True
     return any(_UNINITIALISED & list_names(function.__code__) for function in list_class_functions(cls))
