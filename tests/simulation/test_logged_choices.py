@@ -26,6 +26,19 @@ class Arm:
     pulls: int = 0
 
 
+@dataclass
+class Model:
+    """A helper that has a length and can be called, like a network of layers."""
+
+    t: int = 0
+
+    def __len__(self):
+        return 1
+
+    def __call__(self):
+        return self.t
+
+
 class Leader:
     """Plays the arm with the best optimistic mean. `define` adds the choice, and `update` reads the state."""
 
@@ -35,7 +48,7 @@ class Leader:
         self.pulls, self.total = np.zeros(3), np.zeros(3)
         self.t, self.last, self.plays, self.counter = 0, -1, [], Counter()
         self.arms, self.table = [Arm(), Arm(), Arm()], pd.DataFrame({"n": np.zeros(3)})
-        self.model, self.lock, self.untried = SimpleNamespace(t=0), threading.Lock(), iter(range(30))
+        self.model, self.lock, self.untried = Model(), threading.Lock(), iter(range(30))
         self.rng, self.choices = np.random.default_rng(0), []
 
     def rate(self):
@@ -72,7 +85,7 @@ CHANGES = {
     "setattr(self, 'last', arm)": "last",
     "view = self.total[:2]; view *= 0.9": "total",
     "self.level *= 0.9": "level",
-    "self.model.p = self.rng.random()": "model.p",
+    "self.model.t = self.rng.random()": "model.t",
     "next(self.untried)": "untried",
     "if t == 7: self.last = arm": "last",
     "if t < 7: self.t += 1": "t",

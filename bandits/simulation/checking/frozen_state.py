@@ -16,6 +16,7 @@ from typing import Any
 import numpy as np
 
 from ..attribute_paths import Path
+from ..state import is_table
 from .used_names import is_package_code
 
 SCALAR_TYPES = frozenset({type(None), bool, int, float, str, np.bool_, np.int64, np.float64})
@@ -97,10 +98,11 @@ def has_only_members(value: object) -> bool:
     """Return whether `list_members` shows the whole state of a value, unlike that of a container or an iterator."""
     if isinstance(value, FunctionType | MethodType | CellType | SimpleNamespace):
         return True
+    if isinstance(value, dict | list | tuple | Iterator) or is_table(value):
+        return False
     cls: Any = type(value)
     is_pickled_by_attributes = cls.__reduce__ is object.__reduce__ and cls.__reduce_ex__ is object.__reduce_ex__
-    has_attributes = hasattr(value, "__dict__") or hasattr(value, "__slots__")
-    return is_pickled_by_attributes and has_attributes and not hasattr(cls, "__len__") and not hasattr(cls, "__next__")
+    return is_pickled_by_attributes and (hasattr(value, "__dict__") or hasattr(value, "__slots__"))
 
 
 @lru_cache(maxsize=1024)
