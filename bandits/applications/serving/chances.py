@@ -9,8 +9,8 @@ from ...protocol import Abilities, Agent
 from ...simulation.state import is_deterministic, walk_state
 from .arms import Absence
 from .batches import Requests
-from .objects.adapters import find_adapter, set_objects_aside
-from .objects.plain_state import Rehearsal
+from .objects.adapters import set_objects_aside
+from .objects.plain_state import Rehearsal, holds_generator
 
 FIRST_UNUSED_REPLICATION = 2**31  # the first of the replications whose random numbers no simulation or policy uses
 
@@ -38,7 +38,8 @@ class PropensityEstimator:
         self._drawn_from = Abilities.of(agent).drawn_from  # the attribute with the agent's probabilities, if any
         with set_objects_aside(agent):
             self._keys = [leaf for leaf in walk_state(agent) if isinstance(leaf.value, Key)]
-        self.exact = find_adapter(agent) is None and (self._drawn_from is not None or is_deterministic(agent))
+        draws_nothing = rehearsal is None and is_deterministic(agent) and not holds_generator(agent)
+        self.exact = self._drawn_from is not None or draws_nothing
 
     def of(self, t: int, context: FloatArray | None, n_arms: int, draws: int, skipped: int = 0) -> FloatArray:
         """Return each arm's probability in round t, (K,): exact, or from ``draws`` draws after ``skipped`` draws."""

@@ -95,8 +95,26 @@ def test_every_draw_of_the_probabilities_starts_from_the_present_state(source):
     policy = make_policy(SOURCES[source])
     serve(policy, 2)
 
+    assert not policy.exact
     assert policy.probabilities(draws=500) == pytest.approx([0.75, 0, 0, 0, 0.25], abs=0.07)
     assert policy.probabilities(absent=[0, 4], draws=500) == pytest.approx([0, 0.75, 0, 0.25, 0], abs=0.07)
+
+
+def test_class_that_takes_a_seed_and_holds_no_generator_is_exact():
+    class InTurn:
+        def __init__(self, n_arms, seed):
+            self.queue = [*range(n_arms)]
+
+        def select_arm(self):
+            return self.queue.pop()
+
+        def update(self, arm, reward): ...
+
+    policy = make_policy(InTurn)
+    serve(policy, 1)
+
+    assert policy.exact
+    assert policy.probabilities_many(2).tolist() == 2 * [[0, 0, 0, 1, 0]]
 
 
 def test_estimate_from_one_draw_does_not_foretell_the_choice():

@@ -11,6 +11,7 @@ from ....numerics.global_generators import GlobalGenerators
 BIT_GENERATORS: dict[str, Any] = {
     name: getattr(np.random, name) for name in ("MT19937", "PCG64", "PCG64DXSM", "Philox", "SFC64")
 }
+GENERATOR_TYPES = (random.Random, np.random.Generator, np.random.RandomState)
 _BYTES_PER_SEED = 7  # all kinds of generator take such a seed
 
 

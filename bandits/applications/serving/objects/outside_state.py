@@ -1,7 +1,6 @@
 """State that a plain class keeps outside its object, where no snapshot reaches: in its class, or in a module."""
 
 import pickle
-import random
 from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
@@ -13,10 +12,10 @@ import numpy as np
 from ....errors import PolicyFileError
 from ....simulation.checking.used_names import list_names
 from .catalogue import Catalogue
+from .generators import GENERATOR_TYPES
 from .kinds import GLOBAL_GENERATORS
 
-_GENERATORS = (random.Random, np.random.Generator, np.random.RandomState)
-_DATA = (*_GENERATORS, list, dict, set, deque, np.ndarray, int, float)
+_DATA = (*GENERATOR_TYPES, list, dict, set, deque, np.ndarray, int, float)
 
 
 class OutsideState:
@@ -54,7 +53,7 @@ class OutsideState:
         for method in methods:
             names |= list_names(method.__code__)
             for name in list_names(method.__code__):
-                if isinstance(value := method.__globals__.get(name), _GENERATORS):
+                if isinstance(value := method.__globals__.get(name), GENERATOR_TYPES):
                     yield f"the module's generator '{name}'", value
 
         for cls in self._code:

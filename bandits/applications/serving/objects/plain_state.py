@@ -16,7 +16,7 @@ from ....simulation.plain.agent import PlainAgent
 from .adapters import find_adapter, forget_choice, get_global_generators, set_global_generators
 from .catalogue import Catalogue
 from .encoding import decode_snapshot, encode_snapshot, name_externals
-from .generators import make_independent, read_generator
+from .generators import GENERATOR_TYPES, make_independent, read_generator
 from .kinds import Parts
 from .outside_state import OutsideState
 from .snapshot import EXTERNAL, Snapshot, restore_snapshot, take_snapshot
@@ -109,6 +109,13 @@ class Rehearsal:
         return [
             each.position() if isinstance(each, GlobalGenerators) else read_generator(each) for each in self._generators
         ]
+
+
+def holds_generator(agent: object) -> bool:
+    """Return whether the object of a plain class can reach a generator, also through a method or an inner function."""
+    adapter = find_adapter(agent)
+    nodes = () if adapter is None else _take_snapshot(adapter, {}).nodes
+    return any(node.kind == "generator" or isinstance(node.data, GENERATOR_TYPES) for node in nodes)
 
 
 def restore_objects(new: object, saved: Mapping[str, Any], data: NDArray[np.uint8]) -> dict[int, Any]:
