@@ -6,6 +6,7 @@ import threading
 from collections import Counter
 from dataclasses import dataclass
 from types import SimpleNamespace
+from typing import TypeVar
 
 import numpy as np
 import pandas as pd
@@ -43,6 +44,7 @@ class Leader:
     """Plays the arm with the best optimistic mean. `define` adds the choice, and `update` reads the state."""
 
     level = 1.0
+    kind = TypeVar("Kind")  # which cannot be pickled
 
     def __init__(self):
         self.pulls, self.total = np.zeros(3), np.zeros(3)

@@ -155,7 +155,8 @@ class _StatePickler(pickle.Pickler):
             return NotImplemented
         if not (isinstance(value, FunctionType) or _is_left_out(value) or id(value) in self._visited):
             try:
-                return value.__reduce_ex__(4)
+                if not isinstance(reduced := value.__reduce_ex__(4), str):  # a text names a global, such as a TypeVar
+                    return reduced
             except TypeError:  # a file, lock or connection keeps nothing of a choice, but an iterator may
                 if isinstance(value, Iterator) and not isinstance(value, io.IOBase):
                     raise

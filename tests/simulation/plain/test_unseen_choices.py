@@ -39,6 +39,15 @@ class FillsTable(Exp3):
     def keep(self, p):
         self.table.loc[:, "p"] = p
 
+    def update(self, arm, reward):
+        self.weights[arm] *= np.exp(0.1 * reward / self.table["p"][arm])
+
+
+class FillsBuffer(Exp3):
+    def keep(self, p):
+        self.p = p
+        self.table.loc[:, "p"] = p
+
 
 class SetsAsLearner(Sets):
     act, select_arm = Sets.select_arm, None
@@ -56,7 +65,7 @@ class SetsOnArrays:
         return np.zeros(self.p.size, dtype=np.int64)
 
     def update(self, t, action, feedback):
-        pass
+        self.weighted = feedback.reward / self.p
 
 
 def play(problem, cls):
@@ -81,6 +90,10 @@ def test_unseen_change_is_refused(problem, cls, name):
 def test_class_plays_like_the_usual_form_with_the_remedy_or_without_a_delay():
     assert play(LATE, type("Remembers", (Sets,), {"remembers": ("p",)})) == play(LATE, Exp3)
     assert play(COINS, Sets) == play(COINS, Exp3)
+
+
+def test_unseen_change_that_update_does_not_read_is_harmless():
+    assert play(LATE, FillsBuffer) == play(LATE, Exp3)
 
 
 def test_policy_refuses_only_a_late_reward():
