@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from collections import Counter
 from dataclasses import replace
 from types import SimpleNamespace
@@ -10,7 +12,7 @@ import psutil
 import pytest
 import torch
 from gpu_jobs import Training
-from ray_nodes import Nodes
+from ray_nodes import QUIET, Nodes
 from stand_in_cuda import strict_cuda
 
 from bandits import NeuralExperiment, load_plugin, trial
@@ -161,11 +163,13 @@ def test_pool_says_its_choice_once_and_ends_idle_workers_for_a_task_that_runs_al
 
 
 @pytest.mark.slow
-def test_ray_shares_a_gpu_and_repeats_a_large_task_alone():
+def test_ray_shares_a_gpu_and_repeats_a_large_task_alone(monkeypatch):
     pytest.importorskip("ray", reason="Ray is not installed")
+    for name, value in QUIET.items():  # the relay stays on loopback too
+        monkeypatch.setenv(name, value)
     jobs = Training("lora", 1 * MB, replications=2), Training("full", 10 * MB, replications=1)
 
-    with Nodes(head_cpus=2, head_gpus=1) as nodes:
+    with Nodes(head_cpus=2, head_gpus=1, PYTHONPATH=os.pathsep.join(sys.path)) as nodes:
         facts, lines = run_on_workers(Settings(ray_address=nodes.address), *jobs)
 
     assert sorted(entry["share"] for entry in facts) == [0.5, 1, 1]
