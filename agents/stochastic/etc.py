@@ -51,6 +51,7 @@ class ETC(IndexPolicy):
 
     uses_horizon = True
     leaves_out_arms = False  # it commits to a single arm
+    remembers = ()  # a late reward needs the present commitment
 
     def __init__(
         self,
