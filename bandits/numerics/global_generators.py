@@ -18,7 +18,7 @@ from .python_generator import State, exchange_state, make_state, read_state, wri
 
 GENERATORS_LOCK = threading.RLock()
 
-_do_nothing = tuple  # the fastest call without an effect
+_do_nothing: Callable[[], object] = tuple  # the fastest call without an effect
 
 
 def torch_generator() -> Any:

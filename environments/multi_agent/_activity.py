@@ -62,7 +62,7 @@ class Activity:
 
     def bound_lag(self, horizon: int) -> float:
         """Return a bound on the expected number of plays by which one learner lags behind another."""
-        return float(np.ptp(self.probability) * horizon + min(np.ptp(self.first_round), horizon))
+        return float(np.ptp(self.probability)) * horizon + min(int(np.ptp(self.first_round)), horizon)
 
     def keeps_pace(self, bandit: IntArray, honest: BoolArray) -> bool:
         """Return whether, from round 1 on, each bandit can expect at least one play a round by its honest learners."""

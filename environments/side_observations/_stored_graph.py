@@ -54,7 +54,7 @@ def _compute_similar_arms(of: str | None, values: Mapping[str, Any], seeds: Sequ
         raise ValueError(_NOT_STORED)
     name, parameters = read_call(of)
     entry = find("environment", name)
-    if entry is None or not entry.built_in or not issubclass(entry.user_class, Arms):
+    if entry is None or not entry.built_in or not issubclass(entry.target, Arms):
         raise ValueError(_NOT_STORED)
 
     spec = Spec("environment", name, parameters)

@@ -97,7 +97,8 @@ def _find_fault(build: Callable[[int], PlainEnvironment], horizon: int, sizes: S
 
 def _names_reward_second(make: object) -> bool:
     """Return whether ``step`` always returns a pair such as ``state, reward``, which no sample would show."""
-    step = inspect.unwrap(getattr(make, "step", make))
+    step = getattr(make, "step", make)
+    step = inspect.unwrap(step) if callable(step) else step
     trees = parse_function(step) if inspect.isfunction(step) else []
     results = [node.value for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Return)]
     pairs = [[*map(ast.unparse, result.elts)] if isinstance(result, ast.Tuple) else [] for result in results]

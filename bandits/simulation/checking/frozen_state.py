@@ -88,7 +88,8 @@ def list_members(holder: Any) -> dict[str, Any]:
         return {"__self__": holder.__self__}
 
     members = dict(getattr(holder, "__dict__", ()))
-    for name in _list_class_data(type(holder)):
+    cls: type = type(holder)
+    for name in _list_class_data(cls):
         with suppress(AttributeError, ValueError):  # an empty slot or cell
             members[name] = getattr(holder, name)
     return members

@@ -83,6 +83,7 @@ class LoneEnvironment:
                 outcomes = self.draw_outcomes(values)
             values["reward"] = outcomes.item(1, values["arm"])
 
+        result: Any
         if self._step is None:
             assert outcomes is not None
             result = values["reward"], outcomes[0].max() - outcomes[0, values["arm"]]

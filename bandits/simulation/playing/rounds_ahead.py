@@ -16,6 +16,7 @@ from ...interfaces import SupportsRoundKernel, supports
 from ...numerics.arrays import FloatArray, IntArray
 from ...numerics.call_table import CallTable, can_run_call_tables, run_rows
 from ...numerics.capture import ROUND, Capture, capture_turns, launch
+from ...numerics.global_generators import GlobalGenerators
 from ...numerics.kernels import lean_kernel
 from ...protocol import Environment, Feedback
 from ...registry import is_built_in_module
@@ -52,7 +53,7 @@ class _Tables(NamedTuple):
 class _TableLane:
     """A `Lane` that looks its rounds up. The entries of a memoryview are Python's numbers, and are fast to read."""
 
-    generators = None
+    generators: GlobalGenerators | None = None
 
     def __init__(self, tables: _Tables, lane: int, n_arms: int, depth: int, extras: Mapping[str, Any]) -> None:
         self.observes = tables.contexts.size > 0
@@ -112,9 +113,10 @@ def compute_rounds_ahead(
 def _find_step(environment: Environment, reveals: bool) -> tuple[Callable[[IntArray], Feedback], int] | None:
     """Return the step to capture, and the most side observations that it draws for a play."""
     problem = environment.problem
-    has_kernel = supports(environment, SupportsRoundKernel) and stands_for(environment, "round_kernel")
-    if has_kernel and problem.context is None and not reveals and (kernel := environment.round_kernel()):
-        return partial(launch_step, kernel, None), 0
+    if supports(environment, SupportsRoundKernel) and problem.context is None and not reveals:
+        kernel = environment.round_kernel() if stands_for(environment, "round_kernel") else None
+        if kernel is not None:
+            return partial(launch_step, kernel, None), 0
     if not has_capture(environment) or not is_capturable(environment):
         return None
     graph = problem.feedback_graph

@@ -249,7 +249,7 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
 
 def _rank_ties(points: Sequence[Point], kind: str) -> dict[str, int]:
     """Number the different environments or agents of a family that have one value: 0, 1, ..., by the key of a cell."""
-    ranks = {}
+    ranks: dict[str, int] = {}
     for tied in group_by(points, lambda point: (point.family(kind), make_value_key(point.value))).values():
         members = group_by(tied, lambda point: getattr(point.facts, kind)).values()
         ranks |= {point.facts.key: rank for rank, alike in enumerate(members) for point in alike}

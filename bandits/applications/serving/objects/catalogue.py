@@ -129,7 +129,7 @@ def _is_equivalent(value: Any, new: Any) -> bool:
     if type(value) is not type(new):
         return False
     if isinstance(value, type):  # a class that each call of a function defines anew
-        return value.__qualname__ == new.__qualname__
+        return bool(value.__qualname__ == new.__qualname__)
     if isinstance(value, FunctionType):  # SciPy compiles functions for each distribution
         return value.__code__ == new.__code__ and not value.__closure__
     if isinstance(value, _WITHOUT_STATE) or type(value) is object:

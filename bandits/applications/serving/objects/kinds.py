@@ -64,7 +64,7 @@ class Parts(NamedTuple):
 
 def take_apart(value: Any) -> Parts | None:
     """Return the parts of a value; None if the value is external."""
-    cls = type(value)
+    cls: type = type(value)
     if _is_always_external(value):
         return None
     if cls in _ARRAY_TYPES:
@@ -125,7 +125,7 @@ def create(kind: str, data: Any, arguments: Mapping[str, Any]) -> Any:
         case "cell":
             return CellType()
         case "partial":
-            return partial(*values)
+            return partial(values[0], *values[1:])
         case "method":
             return MethodType(*values)
         case "built-in method" if isinstance(values[0], _METHOD_OWNERS) and not data.startswith("_"):
@@ -161,8 +161,9 @@ def fill(value: Any, kind: str, data: Any, items: Sequence[Any]) -> None:
 
 def read_attributes(value: Any) -> dict[str, Any]:
     """Return the attributes of an object, also those in slots."""
+    cls: type = type(value)
     attributes = {}
-    for name, slot in _list_slots(type(value)).items():
+    for name, slot in _list_slots(cls).items():
         with suppress(AttributeError):  # the slot is empty
             attributes[name] = slot.__get__(value)
     return attributes | _get_dict(value)
@@ -170,7 +171,8 @@ def read_attributes(value: Any) -> dict[str, Any]:
 
 def write_attributes(value: Any, attributes: Mapping[str, Any]) -> None:
     """Give an object exactly these attributes. No ``__setattr__`` and no property is called."""
-    slots = _list_slots(type(value))
+    cls: type = type(value)
+    slots = _list_slots(cls)
     for name, slot in slots.items():
         if name in attributes:
             slot.__set__(value, attributes[name])

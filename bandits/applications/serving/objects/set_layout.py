@@ -28,7 +28,7 @@ class _Set(ctypes.Structure):
     )
 
 
-def read_layout(members: set[Any]) -> Layout:
+def read_layout(members: set[Any] | frozenset[Any]) -> Layout:
     """Return the layout of a set's hash table. The full slots are in the order of iteration."""
     memory = _Set.from_address(id(members) + object.__basicsize__)
     hashes = {slot: entry.hash for slot, entry in enumerate(memory.table[: memory.mask + 1]) if entry.key}

@@ -152,7 +152,8 @@ def _format_refusal(
     if not takes_count(reading.make, constructor):
         roles |= {name: None for name, role in constructor.unfilled.items() if role in ("n_arms", "n_features")}
 
-    wrapper = describe_wrapper(reading.make, reading.form, holder, roles, given, context=problem and problem.context)
+    context = None if problem is None else problem.context
+    wrapper = describe_wrapper(reading.make, reading.form, holder, roles, given, context=context)
     faults = list(dict.fromkeys(faults))
     if len(faults) == 1:
         return f"{faults[0]}\n\n{wrapper}"
