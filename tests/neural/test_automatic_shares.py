@@ -13,14 +13,17 @@ import pytest
 import torch
 from gpu_jobs import Training
 from ray_nodes import QUIET, Nodes
+from small_trials import TRIALS
 from stand_in_cuda import strict_cuda
 
 from bandits import NeuralExperiment, load_plugin, trial
 from bandits.errors import PlayError
 from bandits.neural.trials.cells import TrialCell
 from bandits.neural.trials.job import TrialJob
+from bandits.runs import start, verify
 from bandits.scheduler import gpu_shares, gpu_state
 from bandits.scheduler.backends import _assign_gpus, _choose_ray_task, run_tasks
+from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.scheduler.task_queue import TaskQueue
 from bandits.scheduler.worker import IdleWorkers
@@ -194,3 +197,19 @@ def test_trial_halves_its_batch_only_if_it_has_the_whole_gpu(gpu, walks):
     with pytest.raises(PlayError, match="out of memory"):
         job.with_share(0.5).run(0, 4)
     assert job.with_share(1.0).run(0, 4).facts["batches"] == [[0, 2], [2, 2]]
+
+
+@pytest.mark.slow
+def test_built_in_trial_shares_the_gpu_of_a_run_and_verifies(stand_in, plugin, tmp_path):
+    load_plugin(plugin("import stand_in_cuda\nstand_in_cuda.install()", "on_stand_in.py"))
+    small = trial("multitask_directions", **TRIALS["multitask_directions"][0])
+    study = NeuralExperiment(name="study", trials=[small], replications=5)
+    lines = []
+    progress = SilentProgress()
+    progress.say = lines.append
+
+    run = start(study, tmp_path / "run", Settings(workers=3), progress, batch=1)
+
+    assert run.failures == []
+    assert sum("workers share each GPU" in line for line in lines) == 1
+    assert [finding.ok for finding in verify(tmp_path / "run")] == [True]

@@ -159,3 +159,13 @@ def test_every_scheduler_that_joins_replications_gives_each_its_own_samples(pixe
 
     for spec in (spec for spec in specs if TrialCell(spec, 1, 1).takes_batches):
         assert_same_in_any_batch(spec)
+
+
+def test_gpu_samples_replications_together_with_the_noise_of_the_cpu(gpu, pixels):
+    cell = TrialCell(sampling(pixels, method="ddpm", samples=4), 1, 2, keep=2)
+
+    on_cpu, on_gpu = TrialJob(cell).run(0, 2), TrialJob(cell, "cuda", 1.0).run(0, 2)
+
+    assert (on_cpu.facts["batches"], on_gpu.facts["batches"]) == ([[0, 1], [1, 1]], [[0, 2]])
+    images = [np.concatenate(output.tensors["values"].drop_null().to_pylist()) for output in (on_cpu, on_gpu)]
+    np.testing.assert_allclose(*images, atol=1.01 / 127.5)
