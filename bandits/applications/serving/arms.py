@@ -1,6 +1,7 @@
 """Changing arm sets in serving: sleeping arms for one request, and arms that are added later."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping, Set
 from functools import partial
 from typing import Any
 
@@ -11,9 +12,10 @@ from ...errors import BadParameter, UnsupportedProblem
 from ...problem_features import Feature
 from ...protocol import Agent, BoolArray, FloatArray, IntArray, Problem
 from ...simulation.playing.loop import MIN_LANES
+from ...simulation.state import walk_state
 from .batches import convert_each
 from .knowledge import export_state, import_state, is_array, is_plain, list_changes
-from .objects.adapters import lend_objects, set_objects_aside
+from .objects.adapters import find_adapter, lend_objects, set_objects_aside
 from .ownership import Owner, Ownership
 
 # Problem features that store no data for each arm, and so allow new arms.
@@ -189,10 +191,19 @@ def transfer_state(agent: Agent, initial: Agent, new: Agent, *, grows: bool) -> 
 
     smaller = initial_state if grows else None
     import_state(learnt | pad_state(public | learnt, export_state(new), smaller), new)
-    if lost := sorted(learnt.keys() - export_state(new).keys()):
+    if lost := sorted(learnt.keys() - export_state(new).keys()) or _list_changed_collections(agent, initial):
         raise UnsupportedProblem(
             f"the agent's state {lost[0]!r:.60} cannot be moved to another problem: keep what it learns in arrays"
         )
+
+
+def _list_changed_collections(agent: object, initial: object) -> list[str]:
+    """Return the sets and deques in which a plain object has learnt something. `export_state` leaves them out."""
+    if (adapter := find_adapter(agent)) is None or (unchanged := find_adapter(initial)) is None:
+        return []
+    before = {leaf.path: repr(leaf.value) for leaf in walk_state(unchanged.objects_of(0)[0])}
+    leaves = (leaf for leaf in walk_state(adapter.objects_of(0)[0]) if isinstance(leaf.value, Set | deque))
+    return ["/".join(map(str, leaf.path)) for leaf in leaves if repr(leaf.value) != before.get(leaf.path)]
 
 
 def pad_state(

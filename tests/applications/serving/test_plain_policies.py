@@ -4,6 +4,7 @@ import copy
 import itertools
 import pickle
 import random
+from collections import deque
 
 import numpy as np
 import pytest
@@ -12,7 +13,7 @@ import stateful_classes
 from bandits import Policy, Problem, agent, external_agent
 from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.applications.serving.objects.set_layout import fill_set, read_layout
-from bandits.errors import PolicyFileError
+from bandits.errors import PolicyFileError, UnsupportedProblem
 
 PROBLEM = Problem(n_arms=5, reward_range=(0.0, 1.0))
 NAMES = "Sampler Bootstrap Transitions Tables Window Pools Helpers Records Aliases Lazy make_closures".split()  # noqa: SIM905
@@ -269,3 +270,24 @@ def test_copy_of_a_set_keeps_its_order_through_further_changes(largest):
         for _ in range(3):
             change(original, restored)
             assert [*restored] == [*original]
+
+
+@pytest.mark.parametrize("make", [set, deque])
+def test_more_arms_are_refused_if_they_would_lose_what_a_set_or_deque_holds(make):
+    class Collector:
+        def __init__(self, n_arms):
+            self.rewards = make()
+
+        def select_arm(self):
+            return 0
+
+        def update(self, arm, reward):
+            self.rewards = make([*self.rewards, reward])
+
+    policy = Policy(agent(Collector), Problem(n_arms=2))
+    assert policy.with_arms(3).problem.n_arms == 3
+
+    policy.act()
+    policy.update(1, 0.5)
+    with pytest.raises(UnsupportedProblem, match="'rewards' cannot be moved to another problem"):
+        policy.with_arms(3)

@@ -8,6 +8,8 @@ import ctypes
 from collections.abc import Sequence
 from typing import Any
 
+from ....errors import UnsupportedProblem
+
 Layout = tuple[int, int, list[int], list[int]]  # the table's size, the slot of `pop`, full slots, and vacated slots
 
 _SMALLEST_TABLE = 8
@@ -31,6 +33,8 @@ class _Set(ctypes.Structure):
 def read_layout(members: set[Any] | frozenset[Any]) -> Layout:
     """Return the layout of a set's hash table. The full slots are in the order of iteration."""
     memory = _Set.from_address(id(members) + object.__basicsize__)
+    if memory.used != len(members) or memory.mask & (memory.mask + 1):  # before the pointer is followed
+        raise UnsupportedProblem("this Python stores sets in an unknown way: keep the members in a list or a dict")
     hashes = {slot: entry.hash for slot, entry in enumerate(memory.table[: memory.mask + 1]) if entry.key}
     full = [slot for slot, value in hashes.items() if value != _VACATED]
     vacated = [slot for slot, value in hashes.items() if value == _VACATED]
