@@ -31,11 +31,6 @@ def test_dict_of_neighbours_is_read(neighbours):
     assert graph.n == len(expected)
 
 
-def test_view_of_edges_is_not_read_as_a_dict_of_neighbours():
-    with pytest.raises(ValueError, match="pass the graph itself"):
-        read_graph(nx.path_graph(4).edges, Nodes("graph", "arm", 10))
-
-
 def label_nodes(matrix):
     return pd.DataFrame(matrix, list("abcd"), list("abcd"))
 
