@@ -69,7 +69,9 @@ def test_evaluation_matches_numbered_actions_to_policy_arms():
 def test_probability_columns_match_digit_actions_in_a_data_frame():
     log = pd.DataFrame({"action": NUMBERS * 20, "propensity": 1 / 12}).assign(reward=lambda log: log["action"] == "3")
 
-    assert evaluate_policy(np.eye(12)[[2] * len(log)], log).values["ips"].value == pytest.approx(1)
+    evaluation = evaluate_policy(np.eye(12)[[2] * len(log)], log, arms=NUMBERS)
+
+    assert evaluation.values["ips"].value == pytest.approx(1)
 
 
 @pytest.mark.parametrize(

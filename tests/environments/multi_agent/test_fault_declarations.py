@@ -11,7 +11,7 @@ from bandits.network.faults import FAULTS
 
 TEAM = environment("collaborative", n_learners=4, n_bandits=1, n_arms=8)
 EXAMPLES = {"loss": 0.2, "budget": 9, "away": [[1, 2, 5]], "splits": [[2, 5, 1]], "active_links": 0.7}
-OTHER_OPTIONS = "stream gossip n_arms delay adversary cuts_in_transit relayed max_exchanges joins"
+OTHER_OPTIONS = "stream gossip n_arms delay adversary cuts_in_transit relayed max_exchanges joins is_drawn"
 
 
 def inspect_team(name, **options):
