@@ -4,7 +4,7 @@ A function receives the metrics of whole batches. A class with the method ``begi
 replication, which is what an experiment tracker calls a run (see `bandits.register_listener`).
 
 Listeners are called in the worker process that runs the batch. Timing runs and replays call no listeners. A listener's
-draws from the global random generators change no result.
+draws from the global random generators change no result, and its files are no inputs or outputs of the trial.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from ...errors import with_user_line
+from ...plugins.recorder import pause_recording
 from ...registry import listeners
 
 if TYPE_CHECKING:
@@ -74,7 +75,8 @@ class Listeners:
     @contextmanager
     def _disable_on_error(self, name: str) -> Iterator[None]:
         try:
-            yield
+            with pause_recording():
+                yield
         except Exception as error:
             if self._listeners.pop(name, None) is not None:
                 self._notes.append(f"listener '{name}' raised an error and was disabled: {with_user_line(error)}")

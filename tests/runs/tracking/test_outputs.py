@@ -290,3 +290,28 @@ def test_log_of_tee_is_no_output_of_a_subprocess(tmp_path):
         subprocess.run(command, shell=True, cwd=tmp_path, check=True, capture_output=True)
 
     assert load(tmp_path / "run").summary()["regret"].tolist() == [20]
+
+
+LISTENED = """
+from bandits import NeuralExperiment, register_listener, register_trial, trial
+
+@register_listener("scribe")
+def scribe(batch, step, metric, values):
+    with open("heard.txt", "a") as file:
+        print(metric, file=file)
+
+@register_trial("quiet")
+class Quiet:
+    def run(self, batch):
+        batch.log(0, "loss", batch.seed32 / 2**32)
+
+EXPERIMENT = NeuralExperiment(name="study", trials=[trial("quiet")], replications=2)
+"""
+
+
+def test_file_of_a_listener_does_not_keep_a_trial_from_being_verified(bandits):
+    Path("study.py").write_text(LISTENED)
+    assert bandits("run", "study.py", "--out", "run", "--backend", "serial").code == 0
+
+    assert bandits("verify", "run").code == 0
+    assert Path("heard.txt").read_text() == "loss\nloss\n"
