@@ -410,3 +410,8 @@ def test_stretches_shrink_when_rounds_become_slow(monkeypatch, capsys):
     SimulationJob(Cell(COINS, agent(Announcer), 5, (50,), 2)).rows(0, 2)
 
     assert capsys.readouterr().out.split()[-100:] == [str(t) for t in range(1, 51) for _ in range(2)]
+
+
+@pytest.mark.parametrize(("cls", "in_lockstep"), [(Chooser, 0), (SeededChooser, CHECKPOINTS[-1])])
+def test_wide_batch_plays_in_stretches_only_to_save_switches_of_generators(cls, in_lockstep):
+    assert compare(COINS, agent(cls, sources=[[], []]), 40)[1] == in_lockstep

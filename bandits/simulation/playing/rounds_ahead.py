@@ -24,10 +24,11 @@ from ..captured_round import has_capture, is_capturable, launch_step
 from ..checking.validation import compute_context_shape
 from ..lanes import list_extras
 from ..lone_lanes import Lanes
+from ..plain.agent import Policies
 
 _MAX_NUMBERS = 2**20  # in the tables of a stretch
-_DRAWS_PER_LANE = 100  # so many rewards or observations take as long as a replication's part of a round in lockstep
-_LANES_PER_BATCH = 10  # the fixed cost of such a round is that of so many replications
+_DRAWS_PER_ROUND = 800  # so many rewards or observations take as long as the fixed cost of a round in lockstep
+_DRAWS_PER_SWITCH = 100  # and so many as long as the switches to a replication's global generators in that round
 
 
 class _Tables(NamedTuple):
@@ -78,25 +79,26 @@ class _TableLane:
         return self._rewards[play], self._regrets[play]
 
 
-def compute_rounds_ahead(
-    environment: Environment, size: int, used: int, horizon: int, extras: Mapping[str, Any], reveals: bool
-) -> Lanes | None:
+def compute_rounds_ahead(environment: Environment, policies: Policies, size: int, horizon: int) -> Lanes | None:
     """Return the lanes of a built-in environment; None if its round cannot be captured, or has too many outcomes.
 
     Args:
         environment: An environment for one learner.
+        policies: The objects that play it.
         size: Number of lanes B.
-        used: Number of lanes that have a replication.
         horizon: Number of rounds.
-        extras: The role and the default of each extra that the agent takes.
-        reveals: Whether the agent takes the observations of a feedback graph.
     """
     problem = environment.problem
+    used = len(policies.objects)
+    reveals = problem.has_side_observations and "observations" in policies.learn.call.names
     if not is_built_in_module(type(environment).__module__) or not (route := _find_step(environment, reveals)):
         return None
     step, depth = route
     draws = problem.n_arms * (1 + depth)
-    if draws * size > _DRAWS_PER_LANE * (used + _LANES_PER_BATCH) or not can_run_call_tables():
+    if (
+        draws * size > _DRAWS_PER_ROUND + _DRAWS_PER_SWITCH * used * any(policies.generators)
+        or not can_run_call_tables()
+    ):
         return None
 
     depth *= reveals
@@ -106,7 +108,7 @@ def compute_rounds_ahead(
     if (call_table := _capture_all_arms(environment, step, size, tables)) is None:
         return None
 
-    lanes = [_TableLane(tables, lane, problem.n_arms, depth, extras) for lane in range(used)]
+    lanes = [_TableLane(tables, lane, problem.n_arms, depth, policies.learn.returned) for lane in range(used)]
     return Lanes(lanes, prepare=partial(_fill_tables, call_table, tables), max_rounds=rounds)
 
 

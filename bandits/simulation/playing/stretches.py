@@ -32,6 +32,7 @@ _FEATURES = ONE_ARM_ONE_REWARD | DENSE_CONTEXTS | {Feature.SIDE_OBSERVATIONS}
 _ROLES = CONTEXT_ROLES | {"t", "arm", "reward", "observations", "adjacency"}
 _WHOLE_CONTEXT_ROLES = CONTEXT_ROLES - {"chosen_features"}
 _MAX_PLAYS = 2**17  # rounds times lanes of a stretch
+_WIDE_BATCH = 32  # with more lanes, lockstep is as fast or faster, unless it switches global generators
 _SECONDS = 0.1  # of a stretch: between stretches, a task shows its progress, and may be stopped
 _GROWTH = 8  # of the length, from one stretch to the next
 
@@ -108,7 +109,7 @@ class Stretches:
         validator: RoundValidator,
         checkpoints: Sequence[int],
     ) -> Stretches | None:
-        """Return the loop; None if a wrapper, an argument or a feature of the problem needs lockstep."""
+        """Return the loop; None if lockstep is faster, or if a wrapper, an argument or a feature needs it."""
         problem = environment.problem
         if not isinstance(agent, PlainAgent) or not stands_for(agent, "get_policies", ("act", "update")):
             return None
@@ -123,9 +124,12 @@ class Stretches:
             return None
 
         if not supports(environment, SupportsLanes) or (lanes := _split_lanes(environment, extras)) is None:
-            reveals = problem.has_side_observations and "observations" in policies.learn.call.names
-            lanes = compute_rounds_ahead(environment, size, len(policies.objects), checkpoints[-1], extras, reveals)
-        return None if lanes is None else Stretches(policies, lanes, problem, size, record, validator, checkpoints)
+            lanes = compute_rounds_ahead(environment, policies, size, checkpoints[-1])
+        if lanes is None:
+            return None
+        if size > _WIDE_BATCH and not any([*policies.generators, *(lane.generators for lane in lanes.items)]):
+            return None
+        return Stretches(policies, lanes, problem, size, record, validator, checkpoints)
 
     def play(self, t: int, ends: Sequence[int]) -> int:
         """Record the rounds after round t, up to the next checkpoint at most.
