@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import pickle
 from pathlib import Path
+from types import SimpleNamespace
 from unittest.mock import Mock
 
 import numpy as np
@@ -174,7 +175,8 @@ def test_requests_for_temporary_files_of_a_job_terminate(tmp_path, monkeypatch):
 
     monkeypatch.setattr(ray_relay, "execute_in_time", execute)
     setup = pickle.dumps(DriverSetup(tmp_path, tmp_path, {}, digest_key=b""))
-    arguments = Task(Mock(gpus=0), 0, 1), (NOTHING, setup), __version__, pickle.dumps((None, None))
+    job = SimpleNamespace(may_share=False)
+    arguments = Task(Mock(gpus=0), 0, 1), (NOTHING, setup), __version__, pickle.dumps((job, None))
     for _ in range(100):
         result, _ = ray_relay.execute_on_node(*arguments, states, *[None] * len(states))
         if not isinstance(result, ray_relay.Unfinished):
