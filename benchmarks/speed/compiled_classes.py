@@ -2,8 +2,9 @@
 
     python benchmarks/speed/compiled_classes.py
 
-Times are microseconds of CPU time for one round of one replication, the least of three runs. In Python, the
-engine plays 1, 10 and 100 replications; compiled, it plays 100. The last column is what the first run of a process takes more than later runs: compilation and checks.
+Times are microseconds of CPU time for one round of one replication, the least of three runs. In Python, the engine
+plays 1, 10 and 100 replications; compiled, it plays 100. The last column is what the first run of a process takes more
+than later runs: compilation and checks.
 """
 
 import math
