@@ -16,6 +16,7 @@ from bandits.applications.serving.objects.set_layout import fill_set, read_layou
 from bandits.errors import PolicyFileError, UnsupportedProblem
 
 PROBLEM = Problem(n_arms=5, reward_range=(0.0, 1.0))
+# A list of these names would take a line for each.
 NAMES = "Sampler Bootstrap Transitions Tables Window Pools Helpers Records Aliases Lazy make_closures".split()  # noqa: SIM905
 MODULE_GENERATOR = np.random.default_rng(0)
 
@@ -181,7 +182,7 @@ class SharesMemory(Clean):
 
 
 class CountsInItsClass(Clean):
-    counts = [0]  # noqa: RUF012
+    counts = [0]  # noqa: RUF012  # shared on purpose
 
     def update(self, arm, reward):
         self.counts[0] += 1

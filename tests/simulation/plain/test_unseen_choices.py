@@ -32,7 +32,7 @@ class Exp3:
 
 class Sets(Exp3):
     def keep(self, p):
-        setattr(self, "p", p)  # noqa: B010
+        setattr(self, "p", p)  # noqa: B010  # a write that the code does not show
 
 
 class FillsTable(Exp3):
@@ -61,7 +61,7 @@ class SetsOnArrays:
         self.p = np.zeros(streams.size)
 
     def act(self, t, context=None):
-        setattr(self, "p", self.p + 1)  # noqa: B010
+        setattr(self, "p", self.p + 1)  # noqa: B010  # a write that the code does not show
         return np.zeros(self.p.size, dtype=np.int64)
 
     def update(self, t, action, feedback):

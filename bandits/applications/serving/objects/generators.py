@@ -19,7 +19,7 @@ def is_generator(value: object) -> bool:
     """Return whether a value holds the state of random numbers itself. A `numpy.random.Generator` only wraps one."""
     torch_generator = getattr(sys.modules.get("torch"), "Generator", None)
     if type(value) is torch_generator:
-        return bool(getattr(value, "device").type == "cpu")  # noqa: B009
+        return bool(getattr(value, "device").type == "cpu")  # noqa: B009  # the value is typed as an object
     return type(value) in (random.Random, GlobalGenerators, *BIT_GENERATORS.values())
 
 

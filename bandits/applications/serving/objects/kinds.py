@@ -27,6 +27,7 @@ from .generators import is_generator, make_generator, read_generator
 from .set_layout import fill_set, read_layout
 
 PROBLEM_TYPES = (Problem, FeedbackGraph, Structure)
+# The stubs of both libraries show these bound methods as functions, without `__self__`.
 GLOBAL_GENERATORS = (getattr(random.random, "__self__"), getattr(np.random.random, "__self__"))  # noqa: B009
 HASHED_KINDS = ("dict", "OrderedDict", "defaultdict", "set")  # filled last, when their keys have their attributes
 
@@ -177,7 +178,7 @@ def write_attributes(value: Any, attributes: Mapping[str, Any]) -> None:
         if name in attributes:
             slot.__set__(value, attributes[name])
         else:
-            with suppress(AttributeError):
+            with suppress(AttributeError):  # the slot is already empty
                 slot.__delete__(value)
 
     namespace = _get_dict(value)
